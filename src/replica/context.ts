@@ -86,6 +86,13 @@ export interface RecordAges {
   cut(uid: string, end: number): void;
 }
 
+export interface MirrorReadiness {
+  /** Why the mirror does not have everything, or ''. */
+  readonly lacks: string;
+  /** Whether an operator must act. */
+  readonly isHeld: boolean;
+}
+
 export interface ReplicaContext {
   readonly raft: RaftContext;
   readonly nodeName: string;
@@ -148,6 +155,8 @@ export interface ReplicaContext {
   describeMirror?: (replica: LogReplica) => { readonly source: string; readonly trouble: string } | null;
   /** Creates a cron of a promoted log's description. Rejects with ProtocolError. */
   createDescribedCron?: (replica: LogReplica, name: string) => Promise<void>;
+  /** Waits briefly for the log's mirror to have what its source had at `sinceMs`. Null if the settings name no mirror. */
+  awaitMirror?: (replica: LogReplica, sinceMs: number) => Promise<MirrorReadiness | null>;
   /** Called when a replica becomes the leader, before it appends any entry. */
   onLeading?: (replica: LogReplica) => void;
   /** The notes that features add to this node's part of the cluster's status. */

@@ -18,7 +18,7 @@ export const MIRROR_HANDLERS: Handlers = handler(MIRROR_ROLE, async (request, re
   const { mirrorRole, promotePartitions } = await import('./topics/mirrors.ts');
   const { modules, overlay, descriptor, context } = replica;
   const { service } = request;
-  const { log, promotes, wantsReport } = request.fields;
+  const { log, promotes, wantsReport, waitedMs } = request.fields;
   const promotion = promotes ? await import('./promotion/promotion.ts') : null;
   const head = promotes && !request.isServer ? findHead(service.parts.directory, descriptor) : null;
   if (head !== null && (context.isNamedByMirror?.(head.log) || (await mirrorRole(service, head.log))))
@@ -28,6 +28,10 @@ export const MIRROR_HANDLERS: Handlers = handler(MIRROR_ROLE, async (request, re
   if (!promotes && replica.condition.writes === ErrorCode.LOG_STOPPED)
     return { ...describeRole(replica, replica.state), source };
   requireWritable(replica);
+  if (!promotes && waitedMs !== undefined) {
+    const waited = await (await import('./promotion/wait.ts')).waitForMirror(service, replica, waitedMs);
+    return { ...describeRole(replica, replica.state), ...waited };
+  }
   const warnings = promotes ? warningsOf(replica) : [];
   if (promotion !== null) warnings.push(...promotion.beginPromotion(replica));
   // A partition may have no mark yet when its head is promoted.

@@ -4,8 +4,9 @@ import { invoke } from '../../client/invoke.ts';
 import { NONE } from '../../wire/limits.ts';
 import { type CreatedReader, ReaderKind } from '../../wire/operations/mirror-readers.ts';
 import { MIRROR_ROLE } from '../../wire/operations/mirrors.ts';
-import { printResult } from '../output/output.ts';
+import { counted, printResult } from '../output/output.ts';
 import type { LogCommand } from './log.ts';
+import { WAIT } from './log-wait.ts';
 
 const PROMOTE: LogCommand = {
   name: 'log promote',
@@ -14,7 +15,7 @@ const PROMOTE: LogCommand = {
   summary: 'end a mirror permanently, and make its log or topic writable',
   options: {},
   details:
-    "It creates the source's positions, groups and crons, and lists what only the source has. It does not contact " +
+    "It creates the source's positions, groups, crons and scheduled records, and lists what only the source has. It does not contact " +
     'the source, so records that the mirror has not read yet never arrive. Repeat it if it fails.',
   prepare:
     ({ values, operands: [log] }) =>
@@ -30,14 +31,24 @@ const PROMOTE: LogCommand = {
           ? []
           : [`It lacks any records of its source from offset ${sourceOffset} on.`];
       const sentence = `Promoted "${log}". It now accepts appends.`;
-      const { created = [], unlisted = 0, leftBehind = [] } = report ?? {};
+      const { created = [], unlisted = 0, scheduled = 0, leftBehind = [] } = report ?? {};
       const readers = created.map(readerOf);
-      const result = { log, promoted: true, sourceOffset, created: readers, unlisted, leftBehind, warnings };
+      const result = {
+        log,
+        promoted: true,
+        sourceOffset,
+        created: readers,
+        unlisted,
+        scheduled,
+        leftBehind,
+        warnings,
+      };
       printResult(
         values,
         result,
         sentence,
         ...copied,
+        ...(scheduled > 0 ? [`It has ${counted(scheduled, 'scheduled record')}.`] : []),
         ...section('Created:', [
           ...readers.map(describeReader),
           ...(unlisted > 0 ? [`and ${unlisted} more`] : []),
@@ -67,4 +78,4 @@ function section(heading: string, lines: readonly string[]): string[] {
   return lines.length === 0 ? [] : [heading, ...lines.map((line) => `  ${line}`)];
 }
 
-export const MIRROR_COMMANDS: readonly LogCommand[] = [PROMOTE];
+export const MIRROR_COMMANDS: readonly LogCommand[] = [WAIT, PROMOTE];

@@ -3,6 +3,7 @@
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { LogSlot } from '../../node/logs/opener.ts';
 import { partitionOfLog } from '../../node/topics.ts';
+import type { MirrorReadiness } from '../../replica/context.ts';
 import { MIRROR, roleOf } from '../../replica/modules/mirror.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
@@ -10,7 +11,6 @@ import { SyncGate } from '../../segment/gates.ts';
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { MirrorRole } from '../../wire/operations/mirrors.ts';
-import type { CompactionService } from '../compaction/service.ts';
 import { storedAges } from './ages.ts';
 import { PageMemory } from './page-memory.ts';
 import { RetryLoop } from './retry-loop.ts';
@@ -33,7 +33,11 @@ export class Mirrors implements LeaderService {
   readonly #service: NodeService;
 
   /** Must be called before the node accepts clients. */
-  constructor(service: NodeService, compaction: CompactionService, configured: readonly MirrorSettings[]) {
+  constructor(
+    service: NodeService,
+    { compaction, schedules }: Pick<Mirror, 'compaction' | 'schedules'>,
+    configured: readonly MirrorSettings[],
+  ) {
     const logs = service.open(SERVER_IDENTITY);
     const { deadlines, context } = service.parts;
     const pages = new PageMemory({ budget: context.memoryBudget, deadlines, nowMs: () => service.clockMs });
@@ -48,11 +52,13 @@ export class Mirrors implements LeaderService {
         service,
         logs,
         compaction,
+        schedules,
         pages,
         server: settings.url.slice(0, settings.url.lastIndexOf('/')),
         turns: new SyncGate(TURNS_MAX),
       });
     service.parts.context.isNamedByMirror = (log) => this.mirrorOf(log) !== undefined;
+    service.parts.context.awaitMirror = (replica, sinceMs) => this.#await(replica, sinceMs);
     service.parts.context.describeMirror = (replica) => {
       const source = this.sourceOf(replica.descriptor);
       return source === '' ? null : { source, trouble: troubleOf(replica, this.tasks.get(replica)) };
@@ -100,6 +106,17 @@ export class Mirrors implements LeaderService {
 
   mirrorOf(log: Pick<LogDescriptor, 'name' | 'settings'>): Mirror | undefined {
     return this.#mirrors.get(log.name) ?? this.#mirrors.get(partitionOfLog(log)?.topic ?? '');
+  }
+
+  async #await(replica: LogReplica, sinceMs: number): Promise<MirrorReadiness | null> {
+    if (this.mirrorOf(replica.descriptor) === undefined) return null;
+    const task = this.tasks.get(replica);
+    if (task === undefined || task.loop.isStopped) return { lacks: 'it is starting', isHeld: false };
+    const progress = await task.standby.confirmations.since(sinceMs);
+    const { failure } = task.loop;
+    return progress.lacks === '' || failure === null
+      ? progress
+      : { lacks: failure.lastError, isHeld: failure.state === 'held' };
   }
 
   async #createIfMissing(mirror: Mirror, loop: RetryLoop): Promise<void> {

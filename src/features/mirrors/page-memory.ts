@@ -6,6 +6,9 @@ import type { MemoryBudget, MemoryHolder } from '../../node/memory-budget.ts';
 import { type DeadlineQueue, NOT_QUEUED, type Waiting } from '../../serve/tasks.ts';
 
 export const PAGE_SIZE_MIN = 16 * 1024;
+const PAGE_SIZE_MAX = 1024 * 1024;
+/** A page doubles while it arrives within this time, so that a cut wastes little of a slow link. */
+const PAGE_MS = 2_000;
 /** A request that takes longer counts only toward its source's share, until its response arrives. */
 export const SLOW_MS = 250;
 const BYTES_MAX = 32 * 1024 * 1024;
@@ -163,6 +166,11 @@ export class PageMemory implements MemoryHolder {
     this.#sources.set(name, source);
     return source;
   }
+}
+
+/** Returns the size to ask for, after a page that took `elapsedMs`. */
+export function nextPageSize(size: number, hasMore: boolean, elapsedMs: number): number {
+  return Math.min(PAGE_SIZE_MAX, Math.max(PAGE_SIZE_MIN, size * (hasMore && elapsedMs < PAGE_MS ? 2 : 0.5)));
 }
 
 function pageSizeWithin(wantedBytes: number, shareBytes: number): number {

@@ -86,8 +86,7 @@ export async function alignSettings(mirror: Mirror, copy: Copy, source: SourceSe
     const table = { compact: true, retainMs: limitMs, retainBytes: 0, dropRead: false };
     await mirror.logs.alter({ log, logUid }, { ...table, compressions: UNCOMPRESSED_ONLY });
   }
-  // A partition has the limits of its head.
-  if (log === mirror.log) await raiseLimits(mirror.logs, copy, limitsOf(source));
+  await raiseLimits(mirror, copy, limitsOf(source));
 }
 
 /** Gives a head the settings and the partitions of its source. */

@@ -15,6 +15,7 @@ import { FETCH_LINEARIZABLE, From, Op } from '../../wire/ops.ts';
 import { partitionName } from '../../wire/partitions.ts';
 import { ForwardError } from '../forwards/retries.ts';
 import type { SendRequest } from '../forwards/upstream.ts';
+import { type Place, READ_SCHEDULE } from '../schedules/copy/operations.ts';
 import type { Mirror } from './task.ts';
 
 export type SourceSettings = Values<typeof messages.describeLogResponse> & ResponseOf<typeof DESCRIBE_BUDGET>;
@@ -111,6 +112,11 @@ export class SourceLog {
     const { op, request, response } = DESCRIBE_READERS;
     const [frame] = await this.#frames(op, request, fields);
     return frame === undefined ? null : response.read(new Reader(frame));
+  }
+
+  schedule(place: Place, maxBytes: number): Promise<ResponseOf<typeof READ_SCHEDULE>> {
+    const { op, request, response } = READ_SCHEDULE;
+    return this.#ask(op, request, { place, maxBytes }, response);
   }
 
   async positions(): Promise<messages.PositionInfo[]> {

@@ -7,6 +7,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { explainSourceReaders } from '../../serve/mirrors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { MirrorRole, SOURCE_READERS } from '../../wire/operations/mirrors.ts';
+import { isScheduleLog } from '../../wire/schedules/schedule-log.ts';
 import type { MirrorStatus } from '../../wire/statistics.ts';
 import { agesOf, storedAges } from './ages.ts';
 import { limitsOf, optionsToKeepAsMuch, ownLimits } from './limits.ts';
@@ -48,12 +49,14 @@ export function troubleOf({ descriptor }: LogReplica, task: MirrorTask | undefin
   if (descriptor.settings.partitionCount !== undefined) return '';
   if (task === undefined || task.behind === null) return 'was not connected';
   if (task.behind > 0) return `was behind by ${task.behind} ${task.behind === 1 ? 'record' : 'records'}`;
+  if (task.standby.scheduleTrouble !== '') return 'could not copy the scheduled records';
   const staleMs = task.staleMs ?? 0;
   return staleMs < SILENT_MS_MIN ? '' : `had no response for ${Math.floor(staleMs / 1000)} s`;
 }
 
 function statusOf(replica: LogReplica, mirrors: Mirrors | null): MirrorStatus | null {
   const { name: log, descriptor, group, condition } = replica;
+  if (isScheduleLog(log)) return null;
   const stored = currentOf(replica.state.modules, MIRROR);
   const settings = mirrors?.mirrorOf(descriptor);
   const keptWarning =
@@ -75,7 +78,8 @@ function statusOf(replica: LogReplica, mirrors: Mirrors | null): MirrorStatus | 
   if (condition.writes !== 0) return { ...status, staleMs, state: 'retrying', lastError: condition.message };
   if (task === undefined || task.loop.isStopped) return { ...status, staleMs };
   const state = loadEnd !== NONE ? 'loading' : task.behind === null ? 'starting' : 'following';
-  const warning = warnOfLimits(settings, task) || warnOfRefusal(settings.log, task);
+  const warning =
+    warnOfSchedule(log, task) || warnOfLimits(settings, task) || warnOfRefusal(settings.log, task);
   return { ...status, staleMs, state, behind: task.behind, warning, ...task.loop.failure };
 }
 
@@ -84,7 +88,8 @@ function replacementOf(replica: LogReplica, task: MirrorTask | undefined): Parti
   if (!replacement) return {};
   const { atMs, isExact, records } = replacement;
   const replacedAgoMs = agesOf(replica).ageMs(atMs);
-  if (currentOf(replica.state.modules, MIRROR)?.isTable) return records === 0 ? {} : { replacedAgoMs, deletedKeys: records };
+  if (currentOf(replica.state.modules, MIRROR)?.isTable)
+    return records === 0 ? {} : { replacedAgoMs, deletedKeys: records };
   return { replacedAgoMs, ...(isExact ? { extra: records } : { passedOver: records }) };
 }
 
@@ -92,6 +97,12 @@ function warnOfKeptRecords({ name, state: { modules, positions } }: LogReplica):
   const isKept = modules.has(COPIED_POSITIONS) && modules.of(COPIED_POSITIONS).names.has(SOURCE_READERS);
   const position = isKept ? positions.get(SOURCE_READERS) : undefined;
   return position ? `the promoted log ${explainSourceReaders(name, position.offset)}` : '';
+}
+
+function warnOfSchedule(log: string, { standby: { scheduleTrouble } }: MirrorTask): string {
+  return (
+    scheduleTrouble && `the mirror ${log} cannot copy its source's scheduled records: ${scheduleTrouble}`
+  );
 }
 
 /** A mirror with `copyPositions=true` must keep what its source keeps. Any other may have lower limits on purpose. */

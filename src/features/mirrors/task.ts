@@ -15,21 +15,20 @@ import type { Logs } from '../../wire/session/logs.ts';
 import { CompactionRun, InterruptedError } from '../compaction/run.ts';
 import type { CompactionService } from '../compaction/service.ts';
 import type { SessionUpstream } from '../forwards/upstream.ts';
+import type { ScheduleService } from '../schedules/service.ts';
 import { agesOf } from './ages.ts';
 import { Copy } from './copy.ts';
-import { PAGE_SIZE_MIN, type PageMemory, type Reservation } from './page-memory.ts';
+import { nextPageSize, PAGE_SIZE_MIN, type PageMemory, type Reservation } from './page-memory.ts';
 import { copyPositions } from './positions.ts';
 import { ReaderFollower } from './readers/follower.ts';
 import { OPEN_LOAD, resume, startLoad } from './resume.ts';
 import { RetryLoop } from './retry-loop.ts';
+import { Standby } from './standby.ts';
 import { adopt, alignSettings, alignTopic } from './setup.ts';
 import { SourceHold } from './soft-position.ts';
 import { SourceLog, UNKNOWN_BATCH_SIZE } from './source.ts';
 import { sweep } from './sweep.ts';
 
-const PAGE_SIZE_MAX = 1024 * 1024;
-/** A page doubles while it arrives within this time, so that a cut wastes little of a slow link. */
-const PAGE_MS = 2_000;
 const WAIT_MS = 60_000;
 /** How often a mirror asks for new records while the node has no memory for its long poll. */
 const POLL_EVERY_MS = 200;
@@ -58,6 +57,7 @@ export interface Mirror extends MirrorSettings {
   readonly service: NodeService;
   readonly logs: Logs;
   readonly compaction: CompactionService;
+  readonly schedules: ScheduleService;
   /** The node's memory for pages, and the source's addresses, by which that memory is divided. */
   readonly pages: PageMemory;
   readonly server: string;
@@ -71,6 +71,7 @@ export class MirrorTask implements LeaderTask {
   behind: number | null = null;
   readonly copy: Copy;
   readonly readers: ReaderFollower;
+  readonly standby: Standby;
   readonly #mirror: Mirror;
   /** The monotonic time at which the mirror last had every record, or null. */
   #currentAtMs: number | null;
@@ -87,7 +88,8 @@ export class MirrorTask implements LeaderTask {
     this.loop = new RetryLoop(mirror.service, replica.name);
     this.#mirror = mirror;
     this.copy = new Copy(mirror.service, replica);
-    this.readers = new ReaderFollower(mirror, this.copy);
+    this.readers = new ReaderFollower(mirror, this.copy, (stamps) => this.standby.notify(stamps));
+    this.standby = new Standby(mirror, this.copy, this.readers);
     const { clock } = replica.context;
     const currentMs = currentOf(replica.overlay.modules, MIRROR)?.currentMs ?? 0;
     const ageMs = agesOf(replica).ageMs(currentMs);
@@ -109,11 +111,6 @@ export class MirrorTask implements LeaderTask {
       : Math.max(0, Math.floor(clock.monotonicMs() - this.#currentAtMs));
   }
 
-  /** See `ReaderFollower.refresh`. A topic's head has no readers. */
-  async refreshReaders(): Promise<void> {
-    if (this.copy.replica.descriptor.settings.partitionCount === undefined) await this.readers.refresh();
-  }
-
   tick(): void {
     this.#sweep?.tick();
     this.readers.tick();
@@ -125,6 +122,7 @@ export class MirrorTask implements LeaderTask {
     this.copy.isStopped = true;
     this.loop.stop();
     this.readers.end();
+    this.standby.end();
     this.#sweep?.stop();
   }
 
@@ -142,6 +140,7 @@ export class MirrorTask implements LeaderTask {
       });
     } finally {
       this.readers.end();
+      this.standby.end();
       this.behind = null;
       this.#pageSize = PAGE_SIZE_MIN;
       this.#prevTerm = undefined;
@@ -150,6 +149,7 @@ export class MirrorTask implements LeaderTask {
   }
 
   async #followTopic(source: SourceLog): Promise<void> {
+    this.standby.begin(source);
     while (!this.loop.isStopped) {
       await alignTopic(this.#mirror, this.copy, source);
       this.loop.succeeded();
@@ -162,6 +162,7 @@ export class MirrorTask implements LeaderTask {
     const { service, position, copiesPositions } = mirror;
     this.readers.suspend();
     await resume(mirror, copy, source);
+    this.standby.begin(source);
     await this.readers.begin(source);
     const hold = new SourceHold(mirror, copy, source);
     hold.storeId();
@@ -247,8 +248,7 @@ export class MirrorTask implements LeaderTask {
     }
     this.behind = Math.max(0, committedEnd - next);
     this.loop.succeeded();
-    const mayGrow = this.behind > 0 && clock.monotonicMs() - startedMs < PAGE_MS;
-    this.#pageSize = Math.min(PAGE_SIZE_MAX, Math.max(PAGE_SIZE_MIN, this.#pageSize * (mayGrow ? 2 : 0.5)));
+    this.#pageSize = nextPageSize(this.#pageSize, this.behind > 0, clock.monotonicMs() - startedMs);
   }
 
   /** Stores that the mirror was current at `atMs`, if the stored time is older by `gainMsMin` or the clock was stepped. */

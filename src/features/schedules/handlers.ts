@@ -22,6 +22,7 @@ import type { Op } from '../../wire/ops.ts';
 import * as wire from '../../wire/schedules/schedules.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import { keyWindowOf } from '../../replica/idempotency.ts';
+import { COPY_SCHEDULE_LOG, READ_SCHEDULE } from './copy/operations.ts';
 import { ASK_SCHEDULE_LOG, ENTER_SCHEDULED, ENTER_SCHEDULED_IDS } from './operations.ts';
 import type { ScheduleService } from './service.ts';
 import { admit, enter } from './target.ts';
@@ -61,6 +62,19 @@ export function scheduleHandlers(schedules: ScheduleService): Handlers {
         encode(w);
         return w.view();
       },
+      { validate: requireServer },
+    ),
+    ...handler(READ_SCHEDULE, async ({ fields }, replica, deadlineMs) =>
+      (await import('./copy/handlers.ts'))
+        .readSchedule(schedules, replica, fields, deadlineMs)
+        .catch((error: unknown) => {
+          throw asOfTarget(error);
+        }),
+    ),
+    ...handler(
+      COPY_SCHEDULE_LOG,
+      async ({ fields }, replica, deadlineMs) =>
+        (await import('./copy/handlers.ts')).runStep(replica, fields.step, deadlineMs),
       { validate: requireServer },
     ),
     ...handler(
@@ -173,7 +187,7 @@ async function list(call: Call<wire.ListScheduledRequest>): Promise<Reply<wire.L
 
 /**
  * Forwards a request to the schedule log and returns the response. Returns null if there is no schedule log
- * and `mayStore` is false.
+ * and `mayStore` is false, or if that log is a mirror's copy.
  */
 async function passOn(call: Call<LogRef>, mayStore: boolean): Promise<Buffer | null> {
   const { schedules, client, op, payload, isAdmin, replica } = call;
@@ -181,6 +195,7 @@ async function passOn(call: Call<LogRef>, mayStore: boolean): Promise<Buffer | n
   const { series } = replica.modules.view(SCHEDULE);
   const { budgetBytes } = replica.overlay.stream.rules;
   const keyWindowMs = keyWindowOf(replica);
+  const isMirror = replica.overlay.isMirror || undefined;
   // A deposed leader may not know of a fence or a deletion. This also waits for a new series to be committed.
   await replica.modules.confirmed(schedules.service.deadline()).catch(withoutEffect);
   const log = series === '' ? null : await schedules.logs.find(replica, series, mayStore);
@@ -189,7 +204,8 @@ async function passOn(call: Call<LogRef>, mayStore: boolean): Promise<Buffer | n
   const by = client.session.identity.name;
   const ask = { log, op, targetUid: replica.uid, by, isAdmin, mayStore, budgetBytes, keyWindowMs, payload };
   try {
-    return await schedules.ask(ASK_SCHEDULE_LOG, ask);
+    const response = await schedules.ask(ASK_SCHEDULE_LOG, { ...ask, isMirror });
+    return response.length === 0 ? null : response;
   } catch (error) {
     throw asOfTarget(error);
   }

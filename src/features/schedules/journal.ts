@@ -5,6 +5,7 @@
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
 import { ACCEPTED_LOSS } from '../../replica/modules/accepted-loss.ts';
+import { MIRROR, type Progress } from '../../replica/modules/mirror.ts';
 import type { ScheduleState } from '../../replica/modules/schedules/schedule.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
@@ -16,20 +17,23 @@ import { writeError } from '../../replica/admission.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { BatchBuilder } from '../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { RECORD_FIXED_SIZE } from '../../wire/limits.ts';
+import { MirrorRole } from '../../wire/operations/mirrors.ts';
 import { Op } from '../../wire/ops.ts';
 import { targetOf } from '../../wire/schedules/schedule-log.ts';
 import type { RequestKey } from './core/keys.ts';
 import { type Removal, ScheduleIndex } from './core/schedule-index.ts';
 import type { Entry, ScheduledEntry } from './core/entries.ts';
-import { decodeEntry, EntryKind, encodeEntry, IDS_MAX } from './core/entries.ts';
+import {
+  BATCH_BYTES_MAX,
+  decodeEntry,
+  EntryKind,
+  encodeEntry,
+  IDS_MAX,
+  VALUE_START,
+} from './core/entries.ts';
 import { NO_SLOT } from './core/slots.ts';
 import { FinishedKeys } from './finished-keys.ts';
 
-/** Where the value of a record without key and headers begins. */
-const VALUE_START = 4 + RECORD_FIXED_SIZE;
-/** Several entries share a batch up to this size. */
-const BATCH_BYTES_MAX = 32 * 1024;
 /** The free disk space required before releases and cancellations are appended. */
 const ENTRY_SIZE = 64 * 1024;
 /**
@@ -58,6 +62,8 @@ export class ScheduleJournal {
   readonly #records: LogRecords;
   /** The replica replaces this object when it drops uncommitted entries, which ends this journal. */
   readonly #view: ScheduleState;
+  /** A mirror replaces this object with each write. */
+  readonly #progress: Progress | null;
   #lastReadOffset = -1;
   /** The index's `nextId` after the load. */
   #loadedNextId = 0;
@@ -72,11 +78,13 @@ export class ScheduleJournal {
     this.finishedKeys = new FinishedKeys(replica);
     this.#records = new LogRecords(replica, { waitForCommit: () => this.committed() });
     this.#view = replica.modules.view(SCHEDULE);
+    this.#progress = replica.modules.view(MIRROR).current;
   }
 
   get leads(): boolean {
     const { group, modules } = this.replica;
-    return !this.isStopped && group.office === 'leading' && modules.view(SCHEDULE) === this.#view;
+    if (this.isStopped || group.office !== 'leading' || modules.view(SCHEDULE) !== this.#view) return false;
+    return modules.view(MIRROR).current === this.#progress && this.#progress?.role !== MirrorRole.MIRROR;
   }
 
   /**

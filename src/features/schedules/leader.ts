@@ -1,5 +1,5 @@
 // The leader task of a schedule log. It reads the log, and then serves requests, delivers records and
-// compacts.
+// compacts. While the log is a mirror's copy, the task only waits for that to end.
 import { DiskError } from '../../index/disk.ts';
 import type { LeaderTask } from '../../node/leader-work.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -10,6 +10,7 @@ import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Op } from '../../wire/ops.ts';
 import * as wire from '../../wire/schedules/schedules.ts';
+import { CopyRelease, endCopy, isCopy } from './copy/release.ts';
 import { Delivery } from './delivery.ts';
 import { ScheduleJournal } from './journal.ts';
 import type { AskRequest, EnterRequest, EnterResponse } from './messages.ts';
@@ -55,6 +56,7 @@ export class ScheduleLeader implements LeaderTask {
   isIdle = false;
   readonly #ports: LeaderPorts;
   readonly #replica: LogReplica;
+  readonly #release: CopyRelease;
   #parts: Parts;
   #loadAtMs = 0;
   /** When the schedule log is reloaded, records from this delivery number on are kept even if delivered. */
@@ -70,14 +72,15 @@ export class ScheduleLeader implements LeaderTask {
     this.#ports = ports;
     this.#replica = replica;
     this.#targetUid = targetUidOf(ports.service, replica.name);
+    this.#release = new CopyRelease(ports.service, replica, ports.enter);
     this.#parts = this.#begin();
     this.#setPinned(true);
   }
 
-  /** Null while the log is being loaded. */
+  /** Null while the log is being loaded, or is a copy. */
   get stats(): wire.ScheduleStats | null {
     const { journal, delivery, isLoaded } = this.#parts;
-    if (!isLoaded) return null;
+    if (!isLoaded || isCopy(this.#replica)) return null;
     const stats = statsOf(this.#ports.service, {
       pending: journal.book.table.size,
       nextDue: journal.book.nextDue,
@@ -90,7 +93,12 @@ export class ScheduleLeader implements LeaderTask {
   }
 
   tick(nowMs: number): void {
-    this.isIdle = false;
+    this.isIdle = isCopy(this.#replica);
+    if (this.isIdle) {
+      this.#setPinned(true);
+      this.#release.tick(nowMs);
+      return;
+    }
     this.#renewIfEnded();
     const { journal, delivery, compactor, logStart, isLoaded } = this.#parts;
     if (!isLoaded) return;
@@ -120,6 +128,8 @@ export class ScheduleLeader implements LeaderTask {
 
   /** Handles a request and resolves with a function that writes the response. Rejects with ProtocolError. */
   async answer(ask: AskRequest): Promise<(w: Writer) => void> {
+    if (isCopy(this.#replica) && ask.isMirror) return () => {};
+    if (isCopy(this.#replica)) endCopy(this.#replica);
     this.#setPinned(true);
     this.#renewIfEnded();
     const parts = this.#parts;
@@ -186,7 +196,7 @@ export class ScheduleLeader implements LeaderTask {
   #renewIfEnded(): void {
     const { journal } = this.#parts;
     if (journal.leads || this.#isStopped || this.#replica.condition.writes !== 0) return;
-    if (journal.service.clockMs < this.#loadAtMs) return;
+    if (journal.service.clockMs < this.#loadAtMs || isCopy(this.#replica)) return;
     journal.isStopped = true;
     this.#setPinned(true);
     this.#parts = this.#begin();
@@ -211,7 +221,7 @@ export class ScheduleLeader implements LeaderTask {
     loaded.catch((error: unknown) => {
       if (!(error instanceof ProtocolError)) throw error;
       journal.isStopped = true;
-      this.#loadAtMs = service.clockMs + LOAD_AGAIN_MS;
+      if (!isCopy(this.#replica)) this.#loadAtMs = service.clockMs + LOAD_AGAIN_MS;
     });
     const { logStart } = this.#replica;
     const parts: Parts = {

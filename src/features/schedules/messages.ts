@@ -5,6 +5,7 @@ import {
   id16,
   layoutWithTail,
   list,
+  marker,
   name,
   str,
   struct,
@@ -17,7 +18,7 @@ import type { Field, Values } from '../../wire/layout.ts';
 import type { ScheduleCursor } from '../../replica/modules/schedules/schedule.ts';
 import { type IdRun, idRun } from '../../replica/modules/schedules/schedule-history.ts';
 
-const cursor: Field<ScheduleCursor> = struct({ next: u64, check: u64 });
+export const cursor: Field<ScheduleCursor> = struct({ next: u64, check: u64 });
 
 /**
  * ASK_SCHEDULE_LOG: a client's request, plus context from the target's leader. The response is relayed to the
@@ -38,7 +39,8 @@ export const askRequest = layoutWithTail(
     budgetBytes: u64,
     keyWindowMs: u64,
   },
-  {},
+  /** A copy of the source's scheduled records stays hidden until the promotion, and responds with no bytes. */
+  { isMirror: marker(0x10, false) },
   'payload',
 );
 export type AskRequest = Values<typeof askRequest>;

@@ -12,7 +12,7 @@ import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../../wire/limits.ts';
 import * as wire from '../../wire/schedules/schedules.ts';
 import { ScheduledOutcome, ScheduledState } from '../../wire/schedules/schedules.ts';
-import { EntryKind, IDS_MAX, type ScheduledEntry } from './core/entries.ts';
+import { ENTRY_EXTRA_SIZE, EntryKind, IDS_MAX, type ScheduledEntry } from './core/entries.ts';
 import { NO_SLOT } from './core/slots.ts';
 import type { Delivery } from './delivery.ts';
 import { hashOfKey, identify } from './finished-keys.ts';
@@ -26,8 +26,6 @@ const PAGE_BYTES_MAX = 256 * 1024;
 /** The size of a listed record, excluding its bytes and its identity's name. */
 const LISTED_OVERHEAD_SIZE = 22;
 
-/** How far an entry may exceed --max-batch. Frames have FRAME_OVERHEAD_SIZE to spare. */
-const ENTRY_EXTRA_SIZE = 4_096;
 /** The maximum size of an entry, excluding its records and its identity's name. */
 const ENTRY_HEAD_SIZE_MAX = 128;
 

@@ -1,9 +1,11 @@
 // The steps with which a promotion creates the readers that the mirror has described (replica/modules/described-readers.ts).
 import { requireWritable } from '../../replica/admission.ts';
 import { DESCRIBED_READERS, summaryOf } from '../../replica/modules/described-readers.ts';
+import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { PromotionReport } from '../../wire/operations/mirror-readers.ts';
 import type { RoleResponse } from '../../wire/operations/mirrors.ts';
+import { LIST_SCHEDULED, STATISTICS_ONLY } from '../../wire/operations/schedules.ts';
 import type { NodeService } from '../service.ts';
 import { createGroupsAndCrons } from './create.ts';
 import { createPositions } from './positions.ts';
@@ -20,8 +22,10 @@ export function beginPromotion(replica: LogReplica): string[] {
   if (summaryOf(overlay.modules) !== undefined) createPositions(replica);
   else if (overlay.isMirror && descriptor.settings.partitionCount === undefined) {
     const lacking =
-      state.positions.size > 0 ? 'groups and crons, and perhaps positions' : 'positions, groups and crons';
-    return [`${log} has no description of its source's readers, so it lacks their ${lacking}`];
+      state.positions.size > 0
+        ? 'groups, crons and scheduled records, and perhaps positions'
+        : 'positions, groups, crons and scheduled records';
+    return [`${log} has no description of its source's readers, so it lacks the source's ${lacking}`];
   }
   return [];
 }
@@ -32,11 +36,25 @@ export async function finishPromotion(service: NodeService, replica: LogReplica)
   replica.pin();
   try {
     const refusals = await createGroupsAndCrons(service, replica);
+    const scheduled = await countScheduled(service, replica);
     requireWritable(replica);
-    return { warnings: [...refusals, ...warningsAboutReaders(replica)], report: reportOf(replica) };
+    return {
+      warnings: [...refusals, ...warningsAboutReaders(replica)],
+      report: { ...reportOf(replica), scheduled },
+    };
   } finally {
     replica.unpin();
   }
+}
+
+/** The request also ends the copy of the schedule log, which then delivers its records. */
+async function countScheduled(
+  service: NodeService,
+  { name: log, uid: logUid, state }: LogReplica,
+): Promise<number> {
+  if (!state.modules.has(SCHEDULE)) return 0;
+  const request = { log, logUid, ...STATISTICS_ONLY };
+  return (await service.asServer((logs) => logs.invoke(LIST_SCHEDULED, request))).pending;
 }
 
 export function joinPartitions(responses: readonly RoleResponse[]): Promoted {

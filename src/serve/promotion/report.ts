@@ -7,6 +7,7 @@ import {
   summaryOf,
 } from '../../replica/modules/described-readers.ts';
 import { GROUPS } from '../../replica/modules/groups/groups.ts';
+import { MIRROR } from '../../replica/modules/mirror.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
 import { NONE } from '../../wire/limits.ts';
@@ -25,7 +26,9 @@ const OF_RESULTS = 'The results and completed steps of jobs are not copied.';
 const OF_QUEUES =
   'An SQS queue loses its receipt handles, receive counts and deduplication IDs, and a message can get another message ID.';
 
-export const NO_REPORT: PromotionReport = { created: [], unlisted: 0, leftBehind: [] };
+const OF_TABLES = 'The scheduled records of a compacted log are not copied.';
+
+export const NO_REPORT: PromotionReport = { created: [], unlisted: 0, scheduled: 0, leftBehind: [] };
 
 /** The replica must be the leader of a promoted log. */
 export function reportOf(replica: LogReplica): PromotionReport {
@@ -37,7 +40,8 @@ export function reportOf(replica: LogReplica): PromotionReport {
       : [];
   });
   const leftBehind = [...lossesOfGroups(replica, table), ...missingReaders(replica, table)];
-  return joinReports([{ created, unlisted: 0, leftBehind }]);
+  if (replica.modules.view(MIRROR).current?.isTable) leftBehind.push(OF_TABLES);
+  return joinReports([{ ...NO_REPORT, created, leftBehind }]);
 }
 
 export function joinReports(reports: readonly PromotionReport[]): PromotionReport {
@@ -49,7 +53,8 @@ export function joinReports(reports: readonly PromotionReport[]): PromotionRepor
   const sentences = [...new Set(reports.flatMap((report) => report.leftBehind))];
   const omitted = sentences.splice(SENTENCES_MAX).length;
   if (omitted > 0) sentences.push(`This list omits ${count(omitted, 'further item')}.`);
-  return { created: created.slice(0, CREATED_MAX), unlisted, leftBehind: sentences };
+  const scheduled = reports.reduce((sum, report) => sum + report.scheduled, 0);
+  return { created: created.slice(0, CREATED_MAX), unlisted, scheduled, leftBehind: sentences };
 }
 
 /** Returns the warnings about readers that may not continue where the source's did. */

@@ -37,8 +37,16 @@ export const readerKind = oneOf(...Object.values(ReaderKind));
 const cursorFields = { feed: u64, version: u64 };
 export type ReadersCursor = Readonly<Record<keyof typeof cursorFields, number>>;
 
+/** Hashes of the log's limits and of its scheduled records. A mirror reads those again when their stamp changes. */
+const stampFields = { limitsStamp: u32, scheduleStamp: u32 };
+export type Stamps = Readonly<Record<keyof typeof stampFields, number>>;
+
+/** The `scheduleStamp` of a log that has never had a scheduled record. */
+export const NO_SCHEDULE = 0;
+
 const readersResponse = answer({
   ...cursorFields,
+  ...stampFields,
   /** Whether further changes follow. The description is consistent only after a response without them. */
   hasMore: bool,
   /** `row` is an encoded `DescribedReader` (replica/modules/described-readers.ts), or empty for a deletion. */
@@ -53,7 +61,8 @@ export const DESCRIBE_READERS = logOperation({
     {
       log: name,
       ...cursorFields,
-      /** How long to wait for a change. */
+      ...stampFields,
+      /** How long to wait for a change of a row or a stamp. */
       waitMs: u32,
       /** The response must include every change that the source had acknowledged when the request arrived. */
       isLinearizable: bool,
@@ -78,6 +87,8 @@ export const promotionReport = struct({
   created: list(createdCodec),
   /** The number of created readers for which the list had no room. */
   unlisted: u32,
+  /** The number of scheduled records that are pending. */
+  scheduled: u32,
   /** Sentences about what only the source has. */
   leftBehind: listOf(str),
 });

@@ -1,4 +1,4 @@
-// The private op with which `sidelog log promote` ends a mirror, and with which a node or a mirror asks about a log.
+// The private op with which `sidelog log promote` ends a mirror, and with which a command, a node or a mirror asks about a log.
 import { Reader } from '../bytes.ts';
 import {
   answerWithTail,
@@ -50,6 +50,8 @@ const roleFields = answerWithTail(
     sourceOffset: tlv(4, false, u64),
     /** The source's URL, if the leader's settings have one. */
     source: tlv(5, false, str),
+    /** Only after a wait: why the mirror does not have everything yet, or ''. */
+    lacks: tlv(20, false, str),
   },
   'tail',
 );
@@ -67,10 +69,16 @@ const roleResponse: Layout<RoleResponse> = {
   },
 };
 
-/** Returns the log's committed role, and can promote it first. The promotion of a head includes its partitions. */
+/**
+ * Returns the log's committed role, and can promote it first. With `waitedMs`, it waits briefly for the mirror to have
+ * everything that its source had that long ago. For a head, both include its partitions.
+ */
 export const MIRROR_ROLE = logOperation({
   op: Op.MIRROR_ROLE,
-  request: layout({ log: name, promotes: oneOf(0, 1) }, { logUid: logUidTlv, wantsReport: marker(3, false) }),
+  request: layout(
+    { log: name, promotes: oneOf(0, 1) },
+    { logUid: logUidTlv, wantsReport: marker(3, false), waitedMs: tlv(20, false, u64) },
+  ),
   response: roleResponse,
   permission: ({ promotes }) => (promotes === 1 ? 'manage' : 'describe'),
   version: null,

@@ -1,7 +1,7 @@
 // Builds a node's mirrors from its settings, without connecting them.
-import type { CompactionService } from '../../features/compaction/service.ts';
 import { Mirrors } from '../../features/mirrors/mirrors.ts';
 import type { MirrorSettings } from '../../features/mirrors/task.ts';
+import type { Features } from '../features.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { SettingError, type Settings } from '../../start/config.ts';
 import { tlsOf, tokenOf } from '../../start/forwards/credentials.ts';
@@ -15,7 +15,7 @@ const CONNECT_MS_MAX = 30_000;
 
 export interface PreparedMirrors {
   readonly certificates: readonly CertificateSource[];
-  attach(service: NodeService, compaction: CompactionService): Mirrors;
+  attach(service: NodeService, features: Features): Mirrors;
 }
 
 /** Throws SettingError. */
@@ -52,5 +52,5 @@ export function prepareMirrors(settings: Settings): PreparedMirrors {
       throw error instanceof RangeError ? new SettingError(`${options.source}: ${error.message}`) : error;
     }
   });
-  return { certificates, attach: (service, compaction) => new Mirrors(service, compaction, configured) };
+  return { certificates, attach: (service, features) => new Mirrors(service, features, configured) };
 }

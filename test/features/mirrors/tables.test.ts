@@ -45,7 +45,8 @@ test('a recreated source deletes no key until the operator decides', async () =>
   await hub.user.lines('log delete events');
   await hub.user.lines('log create events --compact --retain-time 1h');
   await hub.put('events', { milk: '2' });
-  const advice = /take over with "sidelog log promote events".*follow, which deletes the keys that the source lacks$/;
+  const advice =
+    /take over with "sidelog log promote events".*follow, which deletes the keys that the source lacks$/;
   await gateway.untilState('events', 'held', advice);
   assert.equal(await gateway.table('events'), { tea: '1' });
   await gateway.restart(mirrorFlags(hub.address, 'events', 'onReplaced=follow'));

@@ -121,7 +121,7 @@ export class MirrorWorld {
       copiesPositions: log === EVENTS,
     }));
     for (const link of this.#engines.get(node)?.links ?? []) link.close();
-    node.features!.compaction.limits = LIMITS;
+    node.features!.limits = LIMITS;
     const mirrors = new Mirrors(node.service!, node.features!.compaction, settings);
     this.#engines.set(node, { mirrors, links: settings.map(({ upstream }) => upstream) });
   }

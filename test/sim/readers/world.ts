@@ -221,7 +221,7 @@ export class ReaderWorld implements ClientWorld {
     const source = { sourceLog: LOG, url: `sidelog://hub/${LOG}`, upstream: link };
     const settings = { log: LOG, ...source, followsReplaced: false, position: null, copiesPositions: false };
     this.#mirror?.link.close();
-    this.#mirror = { mirrors: new Mirrors(node.service!, node.features!.compaction, [settings]), link };
+    this.#mirror = { mirrors: new Mirrors(node.service!, node.features!, [settings]), link };
   }
 }
 

@@ -15,7 +15,7 @@ export class Engines {
     const mirrors = workloads.flatMap((workload) => workload.mirrorOn?.(site, node) ?? []);
     const service = node.service!;
     this.forwards = new Forwards({ node: node.node!, service, forwards, engine: ENGINE, random: () => 0.1 });
-    this.mirrors = new Mirrors(service, node.features!.compaction, mirrors);
+    this.mirrors = new Mirrors(service, node.features!, mirrors);
   }
 
   begin(): void {

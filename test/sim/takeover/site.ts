@@ -118,7 +118,7 @@ export class Site {
       url: `sidelog://${source!.name}/${wanted.log}`,
       upstream: new HubLink(stage, source!.installation, process, watcher),
     }));
-    const mirrors = new Mirrors(node.service!, node.features!.compaction, settings);
+    const mirrors = new Mirrors(node.service!, node.features!, settings);
     const links: Engines['links'] = settings.map(({ upstream }) => upstream);
     if (!this.#hasForward) return void this.#engines.set(node, { mirrors, forwards: null, links });
     const upstream = new HubUpstream(stage, source!.installation, process, {

@@ -7,6 +7,7 @@ import { ProtocolError } from '../../../wire/errors.ts';
 import { TIMEOUT_MS_MAX } from '../../../wire/limits.ts';
 import { DESCRIBE_READERS, type ReadersResponse } from '../../../wire/operations/mirror-readers.ts';
 import { StatusWait } from '../../groups/status-wait.ts';
+import { hasSameStamps, stampsOf } from '../stamps.ts';
 import { ReaderFeed } from './feed.ts';
 
 type Request = RequestFor<typeof DESCRIBE_READERS>;
@@ -30,7 +31,9 @@ export async function describeHere(
       const { reads, message } = replica.condition;
       if (reads !== 0) throw new ProtocolError(reads, { message });
       feed.update(fields.isLinearizable);
-      return isLast || feed.hasChanges(fields) ? feed.changesSince(fields) : null;
+      const stamps = stampsOf(request.service, replica);
+      const isChanged = feed.hasChanges(fields) || !hasSameStamps(stamps, fields);
+      return isLast || isChanged ? { ...feed.changesSince(fields), ...stamps } : null;
     });
   } finally {
     replica.unpin();
@@ -44,7 +47,9 @@ export async function describeElsewhere(request: Request): Promise<ReadersRespon
   try {
     return await poll(request, async (isLast) => {
       const response = await errand.invoke(DESCRIBE_READERS, { ...fields, waitMs: 0 });
-      return isLast || response.feed !== fields.feed || response.changes.length > 0 ? response : null;
+      const isChanged =
+        response.feed !== fields.feed || response.changes.length > 0 || !hasSameStamps(response, fields);
+      return isLast || isChanged ? response : null;
     });
   } finally {
     errand.end();

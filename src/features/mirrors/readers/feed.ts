@@ -7,6 +7,7 @@ import {
   ReaderKind,
   type ReadersCursor,
   type ReadersResponse,
+  type Stamps,
 } from '../../../wire/operations/mirror-readers.ts';
 import { readersOf } from './rows.ts';
 
@@ -65,8 +66,13 @@ export class ReaderFeed {
     return feed !== this.#id || version < (withMirrorPositions ? this.#version : this.#commonVersion);
   }
 
-  changesSince({ feed, version, withMirrorPositions }: FeedQuery): ReadersResponse {
-    const response: ReadersResponse = { feed: this.#id, version: this.#version, hasMore: false, changes: [] };
+  changesSince({ feed, version, withMirrorPositions }: FeedQuery): Omit<ReadersResponse, keyof Stamps> {
+    const response: Omit<ReadersResponse, keyof Stamps> = {
+      feed: this.#id,
+      version: this.#version,
+      hasMore: false,
+      changes: [],
+    };
     const known = feed === this.#id ? version : 0;
     let size = 0;
     for (const entry of this.#entries.values()) {

@@ -7,7 +7,7 @@ import { lacksVersion } from '../../../serve/version.ts';
 import { exponentialDelayMs } from '../../../wire/backoff.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
 import { TIMEOUT_MS_MAX } from '../../../wire/limits.ts';
-import { NEEDS_DESCRIPTION } from '../../../wire/operations/mirror-readers.ts';
+import { NEEDS_DESCRIPTION, NO_SCHEDULE, type Stamps } from '../../../wire/operations/mirror-readers.ts';
 import { SOURCE_READERS } from '../../../wire/operations/mirrors.ts';
 import { Alarm } from '../../forwards/alarm.ts';
 import { ForwardError, oneLine } from '../../forwards/retries.ts';
@@ -44,8 +44,12 @@ export class ReaderFollower {
   /** The number of requests that have failed in a row. */
   #failures = 0;
   #storeAtMs = 0;
+  #stamps: Stamps = { limitsStamp: 0, scheduleStamp: NO_SCHEDULE };
+  readonly #onStamps: (stamps: Stamps | null) => void;
 
-  constructor(mirror: Mirror, copy: Copy) {
+  /** `onStamps` gets those of each response, or null if the mirror will get none. */
+  constructor(mirror: Mirror, copy: Copy, onStamps: (stamps: Stamps | null) => void) {
+    this.#onStamps = onStamps;
     this.#mirror = mirror;
     this.#copy = copy;
     this.#description = new Description(mirror, copy);
@@ -65,7 +69,10 @@ export class ReaderFollower {
 
   /** Gets the current description, and then follows it until `end`. The mirror must have resumed in this source. */
   async begin(source: SourceLog): Promise<void> {
-    if (this.#mirror.ignoresReaders) return this.#description.discard();
+    if (this.#mirror.ignoresReaders) {
+      this.#onStamps(null);
+      return this.#description.discard();
+    }
     const session = { source, alarm: new Alarm(this.#mirror.service.parts.deadlines) };
     this.#session = session;
     await this.#attempt(session, () => this.#load(session));
@@ -157,6 +164,7 @@ export class ReaderFollower {
     const { copiesPositions: withMirrorPositions } = this.#mirror;
     const response = await session.source.readers({
       ...cursor,
+      ...this.#stamps,
       waitMs,
       isLinearizable: waitMs === 0,
       withMirrorPositions,
@@ -167,6 +175,8 @@ export class ReaderFollower {
     if (isOvertaken || session !== this.#session) return false;
     if (response === null) return this.#doWithout(session);
     this.refusal = '';
+    this.#stamps = { limitsStamp: response.limitsStamp, scheduleStamp: response.scheduleStamp };
+    this.#onStamps(this.#stamps);
     description.receive(response);
     this.#store();
     return description.isConsistent;
@@ -175,6 +185,7 @@ export class ReaderFollower {
   async #doWithout({ source }: Session): Promise<never> {
     const { copiesPositions, position } = this.#mirror;
     this.refusal = UNSUPPORTED;
+    this.#onStamps(null);
     // The position `source-readers` must keep the records before the description releases them.
     const hasRows = this.#copy.replica.overlay.modules.has(DESCRIBED_READERS);
     if (hasRows && copiesPositions) await copyPositions(this.#copy, source, position);

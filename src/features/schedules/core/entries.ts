@@ -5,9 +5,11 @@
 //   u8 2  u64 first_number  u64 check  u64 entered  list u64 ids
 //   u8 3  list u64 ids
 //   u8 4  u64 delay_ms or NONE  u64 replaced_id  u32 replaced_count, and then the fields of kind 1
+import { recordEnd } from '../../../replica/records/unpack.ts';
+import { FieldError, tryOr } from '../../../wire/errors.ts';
 import { Reader, Writer } from '../../../wire/bytes.ts';
 import { type Field, listOf, struct, u64, type Values, variants } from '../../../wire/layout.ts';
-import { NONE } from '../../../wire/limits.ts';
+import { BATCH_HEADER_SIZE, NONE, RECORD_FIXED_SIZE } from '../../../wire/limits.ts';
 import type { RequestKey } from './keys.ts';
 
 export const EntryKind = { SCHEDULED: 1, RELEASED: 2, CANCELED: 3 } as const;
@@ -16,6 +18,15 @@ const SCHEDULED_V4 = 4;
 
 /** The maximum ids per entry, so that an entry fits the smallest batch limit of any replica. */
 export const IDS_MAX = 4_096;
+
+/** Several entries share a batch up to this size. */
+export const BATCH_BYTES_MAX = 32 * 1024;
+/** How far an entry may exceed --max-batch. Frames have FRAME_OVERHEAD_SIZE to spare. */
+export const ENTRY_EXTRA_SIZE = 4_096;
+/** Where the value of a record without key and headers begins. */
+export const VALUE_START = 4 + RECORD_FIXED_SIZE;
+/** The disk space that an entry uses in addition to its own bytes. */
+export const ENTRY_OVERHEAD_SIZE = BATCH_HEADER_SIZE + VALUE_START;
 
 /** Records with consecutive ids. A later entry with the same ids is a copy that replaces the earlier one. */
 export interface ScheduledEntry {
@@ -98,6 +109,16 @@ export function decodeEntry(buffer: Buffer, start: number, end: number): Entry {
     default:
       return idsEntry.read(r.reset(buffer, start, end));
   }
+}
+
+/** Checks an entry from another server, before the index relies on its lengths. */
+export function isValidEntry(bytes: Buffer): boolean {
+  const entry = tryOr(() => decodeEntry(bytes, 0, bytes.length), null, FieldError);
+  if (entry?.kind !== EntryKind.SCHEDULED) return entry !== null;
+  const { records } = entry;
+  let [start, count] = [0, 0];
+  for (; start + 4 <= records.length; count++) start = recordEnd(records, start);
+  return count > 0 && count === entry.count && start === records.length;
 }
 
 function readScheduledV4(r: Reader): ScheduledEntry {

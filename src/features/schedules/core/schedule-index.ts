@@ -8,17 +8,14 @@
 import type { Checkpoint, ScheduleCursor } from '../../../replica/modules/schedules/schedule.ts';
 import { recordEnd } from '../../../replica/records/unpack.ts';
 import { assert } from '../../../wire/assert.ts';
-import { BATCH_HEADER_SIZE, RECORD_FIXED_SIZE } from '../../../wire/limits.ts';
 import type { Entry, ReleasedEntry, ScheduledEntry } from './entries.ts';
-import { EntryKind, IDS_MAX } from './entries.ts';
+import { ENTRY_OVERHEAD_SIZE, EntryKind, IDS_MAX } from './entries.ts';
 import type { RequestKey } from './keys.ts';
 import { PendingKeys } from './keys.ts';
 import { Outbox } from './outbox.ts';
 import { NO_SLOT } from './slots.ts';
 import { PendingTable } from './table.ts';
 
-/** The disk space that an entry uses in addition to its own bytes. */
-const ENTRY_OVERHEAD_SIZE = BATCH_HEADER_SIZE + 4 + RECORD_FIXED_SIZE;
 /**
  * Ids start at the current time multiplied by this factor, so that a restored log does not reuse lost ids.
  */

@@ -78,8 +78,9 @@ export class KeyRows {
   /** The newest row with this digest, as a copy. */
   find(digest: Buffer): StoredKey | null {
     this.#assertCurrent();
-    const row = this.#store.find(digest, this.#start, this.#end);
-    if (row === null) return null;
+    const number = this.#store.find(digest, this.#start, this.#end);
+    if (number === null) return null;
+    const row = this.#store.row(number);
     return {
       digest,
       fingerprint: Buffer.from(row.subarray(AT_FINGERPRINT, AT_STORED)),
@@ -88,6 +89,21 @@ export class KeyRows {
       count: readU32(row, AT_COUNT),
       time: readU64(row, AT_TIME),
     };
+  }
+
+  /** A copy of the newest row, or no bytes if the table is empty. */
+  get newest(): Buffer {
+    return Buffer.concat(this.slices(Math.max(0, this.size - 1)));
+  }
+
+  /** Counts the rows up to and including this one. Returns 0 if the table does not have it. */
+  countThrough(row: Buffer): number {
+    if (row.length !== ROW_SIZE) return 0;
+    const digest = row.subarray(0, DIGEST_SIZE);
+    let number: number | null = this.#end;
+    do number = this.#store.find(digest, this.#start, number);
+    while (number !== null && !row.equals(this.#store.row(number)));
+    return number === null ? 0 : number + 1 - this.#start;
   }
 
   /** Returns `storedAt` of the row that has `older` rows before it. */
@@ -111,8 +127,8 @@ export class KeyRows {
   }
 
   /** Returns views of the rows, oldest first. Later changes do not affect the views of a committed table. */
-  slices(): Buffer[] {
-    return this.#store.slices(this.#start, this.#end);
+  slices(from = 0, to = this.size): Buffer[] {
+    return this.#store.slices(this.#start + from, this.#start + to);
   }
 
   /** Fills a new table from `u32 n` and the rows. */

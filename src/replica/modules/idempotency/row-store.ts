@@ -35,8 +35,8 @@ export class RowStore {
     return this.#chunkOf(number).subarray(at, at + ROW_SIZE);
   }
 
-  /** Returns the newest row with this digest among the rows from `start` up to `end`, or null. */
-  find(digest: Buffer, start: number, end: number): Buffer | null {
+  /** Returns the number of the newest row with this digest among the rows from `start` up to `end`, or null. */
+  find(digest: Buffer, start: number, end: number): number | null {
     if (start === end) return null;
     const prefix = readU32(digest, 0);
     let number = this.#linkBase + this.#buckets[this.#bucketOf(prefix)]!;
@@ -44,7 +44,7 @@ export class RowStore {
       const chunk = this.#chunkOf(number);
       const at = (number % CHUNK_ROWS) * ROW_SIZE;
       const isMatch = readU32(chunk, at) === prefix && digest.compare(chunk, at, at + DIGEST_SIZE) === 0;
-      if (isMatch && number < end) return this.row(number);
+      if (isMatch && number < end) return number;
       number = this.#linkBase + readU32(chunk, linkAt(number));
     }
     return null;

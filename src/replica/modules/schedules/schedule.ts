@@ -14,6 +14,10 @@ export interface ScheduleCursor {
   readonly check: number;
 }
 
+export function isSameCursor(a: ScheduleCursor, b: ScheduleCursor): boolean {
+  return a.next === b.next && a.check === b.check;
+}
+
 export interface Checkpoint {
   /** The next id to assign. Always 0 in a target. */
   readonly nextId: number;

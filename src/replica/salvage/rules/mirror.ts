@@ -3,6 +3,7 @@
 // Invariant: the progress never counts a record beyond the log's end.
 import { isControl, isCopy, LINKED_PRODUCER, producerId } from '../../../wire/batch.ts';
 import { MirrorRole } from '../../../wire/operations/mirrors.ts';
+import { isScheduleLog } from '../../../wire/schedules/schedule-log.ts';
 import { COPIED_POSITIONS, MIRROR, MIRROR_ID, type Progress } from '../../modules/mirror.ts';
 import { MIRROR_HISTORY } from '../../modules/mirror-history.ts';
 import { currentOf } from '../../modules/whole-state.ts';
@@ -40,6 +41,10 @@ class MirrorSalvage implements FeatureSalvage {
       mirror.apply({ ...newest, role: MirrorRole.PROMOTED });
       return;
     }
+    if (isScheduleLog(context.log.name)) {
+      mirror.apply(this.#scheduleProgress(newest));
+      return;
+    }
     mirror.apply(newest.isTable ? this.#tableProgress(newest) : this.#plainProgress(newest));
     if (!context.isInDoubt) return;
     context.announce('mirror', 'the log remains a mirror: if it was promoted, promote it again');
@@ -48,6 +53,12 @@ class MirrorSalvage implements FeatureSalvage {
         'mirror',
         "a recently copied position may stop following the source's: delete it to have it copied again",
       );
+  }
+
+  /** The copy of a schedule log reads its source's entries again, which replace those that it has. */
+  #scheduleProgress(newest: Progress): Progress {
+    const { isInDoubt, losses } = this.#context;
+    return isInDoubt || losses.length > 0 ? { ...newest, sourceUid: '' } : newest;
   }
 
   #plainProgress(newest: Progress): Progress {
