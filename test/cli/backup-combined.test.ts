@@ -26,9 +26,6 @@ async function backUp(node: SimNode): Promise<string> {
   const { code, stderr } = await run(['backup', folder, '--data-dir', dataDir]);
   assert.is(code, 1);
   assert.match(stderr, /stored only on other nodes; back up the other nodes too/, stderr);
-  // The simulated node is still running, although nothing locks its exported directory.
-  const manifest = join(folder, 'backup.json');
-  writeFileSync(manifest, readFileSync(manifest, 'utf8').replace('"isStopped":true', '"isStopped":false'));
   return folder;
 }
 

@@ -83,7 +83,7 @@ rendered('pods start together, are found before they are ready, are evicted one 
   const { clusterIP, publishNotReadyAddresses } = release.get('Service', serviceName).spec;
   assert.equal([podManagementPolicy, clusterIP, publishNotReadyAddresses], ['Parallel', 'None', true]);
   assert.equal(release.names('Service').map((name) => release.get('Service', name).spec.selector), [labels, labels]);
-  assert.equal(release.get('PodDisruptionBudget').spec, { maxUnavailable: 1, selector: { matchLabels: labels } });
+  assert.equal(release.get('PodDisruptionBudget').spec, { maxUnavailable: 1, unhealthyPodEvictionPolicy: 'AlwaysAllow', selector: { matchLabels: labels } });
   const { runAsNonRoot, readOnlyRootFilesystem, allowPrivilegeEscalation } = release.container.securityContext;
   assert.equal([runAsNonRoot, readOnlyRootFilesystem, allowPrivilegeEscalation], [true, true, false]);
   assert.is(release.container.image, `sidelog:${JSON.parse(readFileSync('package.json', 'utf8')).version}`);

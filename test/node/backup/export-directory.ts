@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { LOGS } from '../../../src/node/logs/files.ts';
+import { lockDirectory } from '../../../src/segment/lock/lock.ts';
 import type { SimNode } from '../../sim/node/sim-node.ts';
 import { filesBelow } from '../../support/folder-copy.ts';
 import { temporaryFolder } from '../../support/sidecar.ts';
@@ -14,5 +15,7 @@ export async function exportDirectory(node: SimNode, ...otherFiles: string[]): P
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), disk.contents(path));
   }
+  // A backup must treat the node as running. The lock ends with the test's process.
+  await lockDirectory(root);
   return root;
 }
