@@ -106,7 +106,7 @@ async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBuc
   if (values['json'] === true) printJson({ ok: open === 0, dataDir: disk.root, findings, accepted, logs: checks.map(summary) });
   else if (manifest === null) await say(open === 0 ? verdictOf(findings) : `findings: ${open}`);
   else if (open === 0) await say(`the backup of ${manifest.time} is complete, and every checksum holds`);
-  else await say(`findings: ${open}; ${alternativeTo(manifest)}, or restore it as it is with "sidelog restore --accept-loss"`);
+  else await say(`findings: ${open}; ${alternativeTo(manifest)}, or run "sidelog restore FOLDER --accept-loss"`);
   return open === 0 ? Exit.ok : Exit.failed;
 }
 
