@@ -11,9 +11,10 @@ import { ForwardError, oneLine } from '../forwards/retries.ts';
 const ANSWER_AFTER_MS = 1_000;
 
 export class Confirmations {
+  /** The monotonic time at which the last successful confirmation began. */
+  confirmedMs = -Infinity;
   readonly #service: NodeService;
   readonly #confirm: () => Promise<void>;
-  #confirmedMs = -Infinity;
   #running: Promise<void> | null = null;
   /** Why the last confirmation failed, and when it began. */
   #failure: { readonly error: ForwardError | ProtocolError; readonly beganMs: number } | null = null;
@@ -27,8 +28,8 @@ export class Confirmations {
 
   /** Says whether the mirror has everything that its source had at the monotonic time `sinceMs`. */
   async since(sinceMs: number): Promise<MirrorReadiness> {
-    if (this.#confirmedMs < sinceMs) await this.#awaitNext();
-    if (this.#confirmedMs >= sinceMs) return { lacks: '', isHeld: false };
+    if (this.confirmedMs < sinceMs) await this.#awaitNext();
+    if (this.confirmedMs >= sinceMs) return { lacks: '', isHeld: false };
     if (this.#failure === null || this.#failure.beganMs < sinceMs)
       return { lacks: 'it is still copying', isHeld: false };
     const { error } = this.#failure;
@@ -50,7 +51,7 @@ export class Confirmations {
     const beganMs = this.#service.clockMs;
     try {
       await this.#confirm();
-      this.#confirmedMs = beganMs;
+      this.confirmedMs = beganMs;
       this.#failure = null;
     } catch (error) {
       if (!(error instanceof ForwardError || error instanceof ProtocolError)) throw error;

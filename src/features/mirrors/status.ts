@@ -45,7 +45,10 @@ export function mirrorStatus(node: Node, mirrors: Mirrors | null): MirrorStatus[
 
 /** Says why a mirror may lack records that its source has now, or returns ''. The text follows the log's name. */
 export function troubleOf({ descriptor }: LogReplica, task: MirrorTask | undefined): string {
-  if (task?.loop.failure) return `was ${task.loop.failure.state}`;
+  if (task?.loop.failure) {
+    const since = task.staleMs === null ? '' : ` and last had every record ${Math.ceil(task.staleMs / 1000)} s ago`;
+    return `was ${task.loop.failure.state}${since}`;
+  }
   if (descriptor.settings.partitionCount !== undefined) return '';
   if (task === undefined || task.behind === null) return 'was not connected';
   if (task.behind > 0) return `was behind by ${task.behind} ${task.behind === 1 ? 'record' : 'records'}`;

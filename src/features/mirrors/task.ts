@@ -106,9 +106,8 @@ export class MirrorTask implements LeaderTask {
   /** The time since the mirror last had every record, or null. */
   get staleMs(): number | null {
     const { clock } = this.copy.replica.context;
-    return this.#currentAtMs === null
-      ? null
-      : Math.max(0, Math.floor(clock.monotonicMs() - this.#currentAtMs));
+    const atMs = Math.max(this.#currentAtMs ?? -Infinity, this.standby.confirmations.confirmedMs);
+    return atMs === -Infinity ? null : Math.max(0, Math.floor(clock.monotonicMs() - atMs));
   }
 
   tick(): void {

@@ -188,7 +188,7 @@ test('the promotion of a held mirror warns', async () => {
   await gateway.untilState('events', 'held');
   const { code, stderr } = await gateway.user.run('log promote events');
   assert.is(code, 0);
-  assert.match(stderr, 'events was held, so it may lack records');
+  assert.match(stderr, 'events was held');
 });
 
 test('a forward to a promoted mirror is not advised to resend its whole log', async () => {
