@@ -301,11 +301,12 @@ export const AREAS = {
   },
   backup: {
     sources: ['src/node/backup/', 'src/cli/offline/'],
-    tests: ['test/node/backup/', 'test/cli/verify-new-replica'],
-    slow: ['test/cli/backup', 'test/node/backup/redrive'],
+    tests: ['test/node/backup/', 'test/cli/verify-new-replica', 'test/cli/offline/'],
+    slow: ['test/cli/backup', 'test/manual/disk-snapshots', 'test/node/backup/redrive'],
     long: [
       'test/cli/backup-combined',
       'test/cli/backup-without-catalog',
+      'test/cli/offline/interrupted',
       'test/cli/verify',
       'test/node/backup/cluster',
       'test/releases/stored-restores',
@@ -467,6 +468,7 @@ export const AREAS = {
     sources: [
       'src/features/mirrors/',
       'src/features/forwards/targets/sidelog.ts',
+      'src/features/schedules/copy/',
       'src/replica/modules/mirror.ts',
       'src/replica/modules/mirror-history.ts',
       'src/serve/mirrors.ts',
@@ -474,6 +476,7 @@ export const AREAS = {
       'src/wiring/forwards/mirrors.ts',
     ],
     tests: ['test/features/mirrors/'],
+    slow: ['test/features/mirrors/limits', 'test/features/mirrors/scheduled', 'test/manual/second-site'],
     long: [
       'test/features/mirrors/clocks',
       'test/features/mirrors/clusters',
@@ -929,7 +932,13 @@ export const AREAS = {
       'test/deploy/kafka-values',
       'test/deploy/private-network',
     ],
-    long: ['test/deploy/containers', 'test/deploy/helm', 'test/deploy/install', 'test/deploy/serverless'],
+    long: [
+      'test/deploy/containers',
+      'test/deploy/emergencies',
+      'test/deploy/helm',
+      'test/deploy/install',
+      'test/deploy/serverless',
+    ],
     needs: ['helm', 'containers', 'serverless'],
     steps: ['release', 'platforms', 'stranger'],
   },
