@@ -161,6 +161,13 @@ export class OffsetIndex {
     return this.#guesses.some(({ from, to }) => from < i && i < to);
   }
 
+  /** Whether batch i can have this append time. The entry of a lost batch has only a lower bound. */
+  mayHaveMs(i: number, ms: number): boolean {
+    const stored = this.#word(i, 8);
+    const delta = Math.min(Math.max(0, ms - this.firstMs), DELTA_MAX);
+    return delta === stored || (delta > stored && this.#guesses.some(({ from, to }) => from <= i && i < to));
+  }
+
   /** Keeps the first `count` entries; the file keeps its length. */
   truncate(count: number): void {
     assert(count >= 0 && count <= this.count, 'an index is only cut shorter');

@@ -439,6 +439,14 @@ export class SegmentedLog {
     return this.#reader.read(index, maxBytes, limitIndex);
   }
 
+  /** Like `read`, but from the file even if the batches are in memory. */
+  async readStored(index: number, maxBytes: number, limitIndex: number): Promise<StoredRange> {
+    for (;;) {
+      const range = await this.#reader.readStored(index, maxBytes, limitIndex);
+      if (range !== null) return range;
+    }
+  }
+
   /**
    * Reads and checks all entries up to `lastIndex`, which is durable: from the files, also where they are in memory. False
    * when `goesOn` has ended it. Rejects with DamageError and DiskError.
@@ -479,8 +487,8 @@ export class SegmentedLog {
   }
 
   /** See RangeRepairs. Rejects with DiskError. */
-  explainsDamage(span: DamageSpan, entries: SpanEntries): Promise<boolean> {
-    return this.#repairs.explainsDamage(span, entries);
+  hasBytes(span: DamageSpan, position: number, bytes: Buffer): Promise<boolean> {
+    return this.#repairs.hasBytes(span, position, bytes);
   }
 
   /** Whether `repair` would write anything. Rejects with DiskError. */

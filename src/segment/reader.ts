@@ -7,7 +7,7 @@ import { DiskError } from '../index/disk.ts';
 import { IndexDamageError } from '../index/offset-index.ts';
 import type { OffsetIndex } from '../index/offset-index.ts';
 import {
-  baseOffset, batchCount, BatchFault, batchIndex, batchSize, batchTerm, checkBody, checkHeader, faultName,
+  appendTime, baseOffset, batchCount, BatchFault, batchIndex, batchSize, batchTerm, checkBody, checkHeader, faultName,
 } from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
 import { DamageError, rangeWith } from './damage.ts';
@@ -141,7 +141,7 @@ export class Reader {
     let offset = offsets.isGuessed(index - segment.firstIndex) ? null : offsets.offsetAt(index - segment.firstIndex);
     while (at < buffer.length) {
       fault = faultAt(buffer, at, size, next, offset);
-      if (fault === '' && !segment.mayHaveTerm(batchTerm(buffer, at))) fault = 'a term of another log';
+      if (fault === '') fault = foreignFault(segment, offsets, buffer, at);
       if (fault !== '') break;
       offset = baseOffset(buffer, at) + batchCount(buffer, at);
       at += batchSize(buffer, at);
@@ -200,6 +200,15 @@ function faultAt(buffer: Buffer, at: number, size: number, index: number, offset
   }
   const body = checkBody(buffer, at, size);
   return body === BatchFault.OK ? '' : faultName(body);
+}
+
+/** Says why the valid batch at `at` must be one of another log, which a misdirected write has left, or returns ''. */
+function foreignFault(segment: Segment, offsets: OffsetIndex, buffer: Buffer, at: number): string {
+  if (!segment.mayHaveTerm(batchTerm(buffer, at))) return 'a term of another log';
+  const ms = appendTime(buffer, at);
+  const i = batchIndex(buffer, at) - segment.firstIndex;
+  const mayHaveTime = segment.mayHaveTime(ms) && (i >= offsets.count || offsets.mayHaveMs(i, ms));
+  return mayHaveTime ? '' : 'an append time of another log';
 }
 
 export function wholeOf(segment: Segment, reason: string): DamageRange {

@@ -33,6 +33,8 @@ export interface ScanOptions {
   readonly reportsBadBlocks?: boolean;
   /** The term at `limit`, or 0 if it is unknown. A batch of a higher term belongs to another log. */
   readonly termMax?: number;
+  /** The same for the append time. */
+  readonly appendTimeMax?: number;
   /** The `buffer` of a finished scan, which this one reuses. */
   readonly buffer?: Buffer | undefined;
 }
@@ -130,8 +132,9 @@ export class Scan {
     const size = batchSize(bytes, at);
     if (size > BATCH_SIZE_MAX) return `a batch of ${size} bytes`;
     if (this.end.position + size > this.#options.limit) return faultName(BatchFault.SHORT);
-    const { termMax = 0 } = this.#options;
+    const { termMax = 0, appendTimeMax = 0 } = this.#options;
     if (termMax > 0 && batchTerm(bytes, at) > termMax) return `term ${batchTerm(bytes, at)} before ${termMax}`;
+    if (appendTimeMax > 0 && appendTime(bytes, at) > appendTimeMax) return 'an append time after that of the last batch';
     const chain = chainFault(bytes, at, this.end);
     this.breaksChain = chain !== '';
     return chain;

@@ -131,6 +131,11 @@ export class Segment {
     return term >= this.termBefore && (term <= this.end.term || this.end.term === 0);
   }
 
+  /** The same for an append time. */
+  mayHaveTime(ms: number): boolean {
+    return ms <= this.end.appendTime || this.end.appendTime === 0;
+  }
+
   /** Adds a range to `damage`, once. */
   noteDamage(range: DamageRange): void {
     const known = this.damage.some((other) => other.position === range.position && other.firstIndex === range.firstIndex);

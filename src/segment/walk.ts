@@ -62,6 +62,7 @@ export async function walkDurable(options: WalkOptions): Promise<void> {
     betweenReads: options.betweenReads,
     reportsBadBlocks: true,
     termMax: final.term,
+    appendTimeMax: final.appendTime,
   });
   for (;;) {
     await scan.run();

@@ -8,6 +8,7 @@ import type { SegmentedLog } from '../../segment/log.ts';
 import { TrimmedError } from '../../segment/reader.ts';
 import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
 import { batchEnd, batchIndex, batchTerm } from '../../wire/batch.ts';
+import type { Witness } from './foreign-entries.ts';
 import { type Borrow, encodeCatchUp, type Part } from './messages.ts';
 import type { EntrySource } from './patch.ts';
 import { Pull } from './pull.ts';
@@ -115,10 +116,23 @@ export class Borrower implements EntrySource {
     return Buffer.alloc(0);
   }
 
-  /** Rejects with DiskError. */
-  async entriesBefore(range: DamageRange): Promise<(index: Index) => Promise<Buffer>> {
-    const proof = await this.#proofFor(range.lastIndex);
-    return async (index) => (await this.#fetchRun(index, index, proof, 1)).bytes;
+  /** Each witness rejects with DiskError. Inside the range, it fetches many entries at once. */
+  witnesses(range: DamageRange): Witness[] {
+    return this.#lenders.map((lender) => {
+      let rest: Buffer = Buffer.alloc(0);
+      return async (index) => {
+        if (rest.length === 0 || batchIndex(rest, 0) !== index) {
+          if (this.isOver || !this.#lenders.includes(lender)) return Buffer.alloc(0);
+          const lastIndex = index < range.firstIndex ? index : Math.max(index, range.lastIndex);
+          const proof = await this.#proofFor(Math.max(index, range.lastIndex));
+          const bytes = await this.#borrow(index, lastIndex, proof, CatchUpKind.Borrow, [lender]);
+          rest = leadingEntries(bytes, index, lastIndex).bytes;
+        }
+        const entry = leadingEntries(rest, index, index).bytes;
+        rest = rest.subarray(entry.length);
+        return entry;
+      };
+    });
   }
 
   receive(part: Part): void {
@@ -181,9 +195,10 @@ export class Borrower implements EntrySource {
     lastIndex: Index,
     proof: Proof,
     kind: Borrow['kind'] = CatchUpKind.Borrow,
+    lenders: readonly Member[] = this.#lenders,
   ): Promise<Buffer> {
     const { envelope, send, drawSession } = this.#ports;
-    const request: Request = { session: drawSession(), firstIndex, waiting: [...this.#lenders] };
+    const request: Request = { session: drawSession(), firstIndex, waiting: [...lenders] };
     const fields = { kind, session: request.session, firstIndex, lastIndex, ...proof };
     this.#request = request;
     this.#ask = () => {

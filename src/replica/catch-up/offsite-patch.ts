@@ -7,6 +7,7 @@ import { batchIndex, batchSize, batchTerm } from '../../wire/batch.ts';
 import type { OffsiteCopy } from '../offsite.ts';
 import { isStartAccepted } from '../salvage/losses.ts';
 import type { ReplicaState } from '../state.ts';
+import type { Witness } from './foreign-entries.ts';
 import { canPatch, type EntrySource } from './patch.ts';
 
 const NOTHING: Buffer = Buffer.alloc(0);
@@ -65,8 +66,8 @@ export class OffsiteSource implements EntrySource {
     return NOTHING;
   }
 
-  async entriesBefore(): Promise<(index: number) => Promise<Buffer>> {
-    return (index) => this.#copy.read(this.#uid, index, index, 1);
+  witnesses(): Witness[] {
+    return [(index) => this.#copy.read(this.#uid, index, index, 1)];
   }
 
   async *#runs(range: DamageRange, bytesMax: number): AsyncGenerator<Run> {

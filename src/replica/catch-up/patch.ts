@@ -2,14 +2,11 @@
 //
 // Invariant: a patch is not written if its log was truncated after the fetch began.
 import { DiskError } from '../../index/disk.ts';
-import { DamageError, type DamageRange, messageOf } from '../../segment/damage.ts';
+import { type DamageRange, messageOf } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
-import type { DamageSpan } from '../../segment/lookup.ts';
-import { TrimmedError } from '../../segment/reader.ts';
 import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
-import { blockStart } from '../../segment/unreadable.ts';
 import { baseOffset, batchCount, batchIndex, batchSize } from '../../wire/batch.ts';
-import { ignoreError } from '../../wire/errors.ts';
+import { ForeignEntries, type Witness } from './foreign-entries.ts';
 import type { Replacement } from './staging.ts';
 
 /** The approximate maximum size of a patch. */
@@ -24,8 +21,8 @@ export interface EntrySource {
   fetch(span: DamageRange, bytesMax: number): Promise<SpanEntries>;
   /** Fetches the first run of entries inside the range that `isWanted` accepts. */
   fetchInner(range: DamageRange, bytesMax: number, isWanted: (run: Buffer) => boolean): Promise<Buffer>;
-  /** Returns a function that fetches a single entry before `range`, or no bytes. */
-  entriesBefore(range: DamageRange): Promise<(index: number) => Promise<Buffer>>;
+  /** Returns each of its copies separately, to compare the entries in and around `range`. */
+  witnesses(range: DamageRange): Witness[];
 }
 
 export interface PatchPorts {
@@ -101,42 +98,16 @@ export class PatchFetcher {
     const found = await log.spanToRepair(range);
     if (found === null || (found.endPosition - found.position > PATCH_SIZE_MAX && canCopyAll())) return null;
     const first = await source.fetch(found, room);
-    const mayBeWider = first.prefix.length > 0 && !(await log.explainsDamage(found, first));
-    const span = mayBeWider ? await this.#widen(source, found) : found;
-    if (span === null) return null;
-    const entries = span === found ? first : await source.fetch(span, room);
+    if (first.prefix.length + first.suffix.length === 0) return null;
+    const foreign = new ForeignEntries(log, found, source.witnesses(found));
+    const span = await foreign.widen();
+    // A comparison that was cut short may have missed foreign entries, which nothing would reveal after the repair.
+    if (span === null || source.isOver) return null;
+    const entries = span === found ? first : { prefix: await foreign.entriesOf(span, room), suffix: NOTHING };
     // If the source's entries do not lead into the damaged range, the misdirected block may be on its disk.
     if (span !== found && !includesEntry(entries.prefix, found.firstIndex)) return null;
     if (!(await log.wouldRepair(span, entries))) return null;
     return { span, entries, write: (old) => old.repair(span, entries) };
-  }
-
-  /**
-   * A misdirected write can leave valid entries of another log before the damage, so that the span begins at a wrong
-   * position. This adds those entries to the span. Resolves with null if the entries differ for another reason.
-   */
-  async #widen(source: EntrySource, span: DamageSpan): Promise<DamageSpan | null> {
-    const firstIndex = await this.#firstDifferingIndex(source, span);
-    if (firstIndex === span.firstIndex) return span;
-    const wider = await this.#ports.log.spanToRepair({ ...span, firstIndex });
-    return wider !== null && wider.position === blockStart(wider.position) ? wider : null;
-  }
-
-  /**
-   * Returns the first of the entries directly before `range`, in its segment, that are valid here but differ from the
-   * source's. If there is none, returns the range's first index.
-   */
-  async #firstDifferingIndex(source: EntrySource, range: DamageRange): Promise<number> {
-    const { log } = this.#ports;
-    const fromIndex = log.parts.list.withIndex(range.firstIndex).firstIndex;
-    const fetchEntry = await source.entriesBefore(range);
-    for (let index = range.firstIndex - 1; index >= fromIndex; index--) {
-      const bytes = await fetchEntry(index);
-      if (bytes.length === 0 || source.isOver) return index + 1;
-      const own = await log.read(index, 1, index).catch(ignoreError([DamageError, TrimmedError], null));
-      if (own?.buffers[0]?.equals(bytes) !== false) return index + 1;
-    }
-    return Math.min(fromIndex, range.firstIndex);
   }
 }
 

@@ -85,11 +85,9 @@ export class RangeRepairs {
     });
   }
 
-  /** Whether the entries fill the span and differ from its bytes. Otherwise the damage may begin before the span. */
-  async explainsDamage(span: DamageSpan, entries: SpanEntries): Promise<boolean> {
-    const [patch] = place(span, entries);
-    if (patch?.bytes.length !== span.endPosition - span.position) return false;
-    return (await this.#withFile(span, (file) => hasBytes(file, patch))) !== true;
+  /** Whether the file of `span` has these bytes at `position`. */
+  async hasBytes(span: DamageSpan, position: number, bytes: Buffer): Promise<boolean> {
+    return (await this.#withFile(span, (file) => hasBytes(file, { position, bytes }))) === true;
   }
 
   async wouldWrite(span: DamageSpan, entries: SpanEntries): Promise<boolean> {
