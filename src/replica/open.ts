@@ -166,7 +166,8 @@ async function openSegments(
 ): Promise<SegmentedLog> {
   const { disk, journal } = context;
   const uid = unpooled(Buffer.from(descriptor.uid, 'hex'));
-  const asked = { ...logOptions(context, descriptor, uid, directory), hasPeers: () => !scan.alone };
+  const mayHaveCopy = descriptor.voters !== undefined || Boolean(context.offsite);
+  const asked = { ...logOptions(context, descriptor, uid, directory), hasPeers: () => !scan.alone, mayHaveCopy };
   // A log without fsync has other replicas only while it moves. What they promise each other must be on disk (I3): the old
   // copy is given up on the word of the new one.
   const options = asked.durability === SYNCED ? asked : { ...asked, get durability() { return isAlone() ? asked.durability : SYNCED; } };

@@ -121,7 +121,15 @@ export class SnapshotStore {
     return { state, damaged, unreadable, fault };
   }
 
-  /** Stops counting on these snapshots, which are corrupt or unreadable. */
+  /** Returns the snapshots whose files were deleted. Rejects with DiskError. */
+  async findMissing(): Promise<{ index: number; damage: string }[]> {
+    const expected = [...this.#indexes];
+    const names = await this.#disk.list(this.#directory);
+    const missing = expected.filter((index) => this.#indexes.includes(index) && !names.includes(snapshotName(index)));
+    return missing.map((index) => ({ index, damage: `${this.#path(index)} is missing` }));
+  }
+
+  /** Stops counting on these snapshots, which are corrupt, unreadable or missing. */
   noteDamaged(indexes: readonly number[]): void {
     if (indexes.includes(this.newestIndex)) this.newestStart = 0;
     this.#indexes = this.#indexes.filter((index) => !indexes.includes(index));

@@ -35,6 +35,8 @@ export interface LogOptions {
    * batches after a gap: it serves no reader, and the others may lack them. Default: no other replica votes.
    */
   readonly hasPeers?: (() => boolean) | undefined;
+  /** Whether other nodes or a bucket may have a copy, from which a missing segment can be fetched. Default: false. */
+  readonly mayHaveCopy?: boolean | undefined;
   /** Runs a task at the end of this turn of the event loop. */
   readonly defer: (task: () => void) => void;
   /** Resolves in a later turn, so that long work at opening does not block the process. Default: the next microtask. */

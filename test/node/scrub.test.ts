@@ -269,7 +269,8 @@ test('a pass continues after a restart, and its age is kept', async () => {
 test('a pass in which a log cannot be checked does not count as complete', async () => {
   const world = await start();
   await fill(world, 'a', 1);
-  world.disk.vanish(slotOf(world, 'a').directory);
+  const { directory } = slotOf(world, 'a');
+  world.disk.fail(({ call, path }) => (call === 'list' && path.startsWith(directory) ? 'EIO' : null));
   await world.advance(30_000);
   assert.ok(count(world, 'scrub failed') > 0);
   assert.not.ok(world.node.scrub.hasCompleted);

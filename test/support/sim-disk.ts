@@ -154,6 +154,13 @@ export class SimDisk implements Disk {
     node.rot(position, mask);
   }
 
+  /** Cuts a file to `size` bytes, durably and without anybody's doing. */
+  cutShort(path: string, size: number): void {
+    const file = this.fileWithBlock(path, null);
+    file.truncate(size);
+    file.endSync(file.beginSync());
+  }
+
   /** Replaces a block of 4,096 bytes with zeros. The file keeps its size. */
   zeroBlock(path: string, block: number): void {
     this.fileWithBlock(path, block).zeroBlock(block);

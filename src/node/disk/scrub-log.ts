@@ -1,8 +1,9 @@
-// One scrub of one log: its log.json, its snapshots, and then its segments. It repairs what the node can rebuild from
-// memory. A closed log is opened only if its files look damaged, so that its replica repairs and reports the damage.
+// One scrub of one log: its folder, its log.json, its snapshots, and then its segments. It repairs what the node can
+// rebuild from memory. A closed log is opened only if its files look damaged, so that its replica repairs and reports
+// the damage.
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { checkSnapshots } from '../../replica/snapshot-check.ts';
+import { checkSnapshots, type SnapshotFindings } from '../../replica/snapshot-check.ts';
 import { DamageError, describeDamage, messageOf } from '../../segment/damage.ts';
 import {
   readIntactSegments,
@@ -60,7 +61,7 @@ export class LogScrub {
 
   async #check(budgetBytes: number): Promise<void> {
     const { slot } = this;
-    if (this.cursor === null) await this.#replicas.repairDescriptor(slot);
+    if (this.cursor === null && (await this.#ensureFolder())) await this.#replicas.repairDescriptor(slot);
     if (slot.replica === null && !(await this.#checkClosed(budgetBytes))) {
       await this.#replicas.opener.open(slot);
       // A node at its limit of open logs must not hold up the pass.
@@ -68,6 +69,31 @@ export class LogScrub {
     }
     const { replica } = slot;
     if (replica !== null && this.state === 'unfinished') await this.#checkOpen(replica, budgetBytes);
+  }
+
+  /**
+   * Creates the log's folder again if it was removed. The rest of the scrub then restores the files that are open, and
+   * reports the others as missing. Returns false if the folder stays missing.
+   */
+  async #ensureFolder(): Promise<boolean> {
+    const { disk, counters, logEvent } = this.#context;
+    const { slot } = this;
+    const isMissing = async (): Promise<boolean> =>
+      !(await disk.exists(slot.replica?.log.directory ?? slot.directory));
+    if (!(await isMissing())) return true;
+    // A closed log of a single node has no copy that could fill the folder.
+    if (slot.replica === null && slot.descriptor.voters === undefined) return false;
+    await this.#replicas.opener.change(slot, async () => {
+      // A new copy may have replaced the generation folder.
+      if (!(await isMissing())) return;
+      await new LogFiles(disk).recreate(slot.descriptor, slot.replica?.log.directory ?? null);
+      counters.damageFound++;
+      logEvent('error', 'damage found', {
+        log: slot.name,
+        damage: `the folder ${slot.directory} was removed`,
+      });
+    });
+    return true;
   }
 
   /** Returns false if the files look damaged. */
@@ -98,12 +124,12 @@ export class LogScrub {
   }
 
   async #checkOpen(replica: LogReplica, budgetBytes: number): Promise<void> {
-    const { disk, counters, logEvent } = this.#context;
+    const { counters, logEvent } = this.#context;
     const { slot } = this;
     const { log } = replica;
     this.#closed = null;
     if (this.cursor === null) {
-      const { bytes, damaged } = await checkSnapshots(disk, log.directory).catch((error) => {
+      const { bytes, damaged } = await this.#checkOpenSnapshots(log.directory).catch((error) => {
         // The folder is removed when the replica gets a new copy.
         if (slot.replica === replica) throw error;
         return { bytes: 0, damaged: [] };
@@ -117,6 +143,12 @@ export class LogScrub {
       this.cursor = startCursor(log.durableIndex);
     }
     this.#note(await log.scrub(this.cursor, budgetBytes));
+  }
+
+  async #checkOpenSnapshots(directory: string): Promise<SnapshotFindings> {
+    const missing = await this.slot.upkeep!.snapshots.findMissing();
+    const { bytes, damaged } = await checkSnapshots(this.#context.disk, directory);
+    return { bytes, damaged: [...missing, ...damaged] };
   }
 
   /** Reports the findings. Returns false if the log must be opened. */

@@ -6,7 +6,7 @@
 //   logs/restore-<uid>   being restored from the trash under that uid: finished at the next start
 //
 // Invariant: a folder named by a uid is complete; nothing is removed because a file in it is damaged.
-import { DiskError, isUnreadable, parentPath, readWholeFile, replaceFile, unlinkIfThere } from '../../index/disk.ts';
+import { baseName, DiskError, isUnreadable, parentPath, readWholeFile, replaceFile, unlinkIfThere } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { CURRENT, FIRST_GENERATION, GENERATION } from '../../replica/catch-up/staging.ts';
 import { decodeDescriptor, encodeDescriptor, isIntactDescriptor } from '../../replica/settings.ts';
@@ -191,6 +191,21 @@ export class LogFiles {
     // Synced even if another attempt has moved it, because the sync of that attempt may have failed.
     await disk.syncDirectory(LOGS);
     await disk.removeTree(temporary).catch(() => {});
+  }
+
+  /**
+   * Creates the removed folder of a replica again, and the generation folder that it has open, if any. Until the
+   * segments are back, the folder counts as corrupt. Rejects with DiskError.
+   */
+  async recreate(descriptor: LogDescriptor, generation: string | null): Promise<void> {
+    const disk = this.#disk;
+    const folder = `${LOGS}/${descriptor.uid}`;
+    for (const path of generation === null ? [folder] : [folder, generation]) {
+      if (!(await disk.exists(path))) await disk.makeDirectory(path);
+    }
+    if (generation !== null) await replaceFile(disk, `${folder}/${CURRENT}`, Buffer.from(`${baseName(generation)}\n`));
+    await this.writeDescriptor(folder, descriptor);
+    await this.#logsSync.run();
   }
 
   async writeDescriptor(folder: string, descriptor: LogDescriptor): Promise<void> {

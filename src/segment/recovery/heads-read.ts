@@ -45,8 +45,8 @@ export async function isTrimmed(disk: Disk, directory: string): Promise<boolean>
 
 /**
  * The segments of the log in `directory` as their heads describe them; the last one's end is that of its
- * mark, if it has one. Files that only repeat entries are left out. Rejects with DiskError, and with DamageError when
- * a file belongs to another log or nothing can stand in for a damaged head.
+ * mark, if it has one. Files that only repeat entries are left out, and with `omitsEmptied` also the emptied ones.
+ * Rejects with DiskError, and with DamageError when a file belongs to another log or nothing can stand in for a damaged head.
  */
 export async function readHeads(
   disk: Disk,
@@ -54,13 +54,16 @@ export async function readHeads(
   logUid: Buffer | null,
   firstIndexes: readonly number[],
   damaged: (range: DamageRange) => void,
+  omitsEmptied = false,
 ): Promise<ReadSegment[]> {
   const found: RawHead[] = [];
   for (let i = 0; i < firstIndexes.length; i += HEADS_AT_ONCE) {
     const some = firstIndexes.slice(i, i + HEADS_AT_ONCE).map((first) => readRaw(disk, directory, first));
     found.push(...(await Promise.all(some)));
   }
-  const raw = await withoutDuplicates(disk, found);
+  // The newest file stays, because it proves that the log had later entries.
+  const kept = omitsEmptied ? found.filter((head) => !head.isEmptied || head === found.at(-1)) : found;
+  const raw = await withoutDuplicates(disk, kept);
   if (raw.length === 1) raw[0] = await withLaterOffset(disk, raw[0]!);
   const read: ReadSegment[] = [];
   for (const [i, head] of raw.entries()) {
@@ -96,6 +99,11 @@ interface RawHead {
   /** base_offset of the first batch; NONE when its header is bad. */
   readonly firstOffset: number;
   readonly isFirstUnreadable: boolean;
+  /**
+   * The file was cut off inside its head, and has no mark. Nothing tells where its entries were, so it cannot be
+   * repaired in place, but only be fetched like a missing file.
+   */
+  readonly isEmptied: boolean;
 }
 
 async function readRaw(disk: Disk, directory: string, firstIndex: number): Promise<RawHead> {
@@ -109,7 +117,8 @@ async function readRaw(disk: Disk, directory: string, firstIndex: number): Promi
     const isFirstUnreadable = badBlocks.includes(SEGMENT_HEAD_SIZE);
     const firstMs = firstBatchMs(bytes, size);
     const firstOffset = firstMs === NONE ? NONE : baseOffset(bytes, SEGMENT_HEAD_SIZE);
-    return { path, firstIndex, decoded, firstMs, firstOffset, isFirstUnreadable };
+    const isEmptied = size < SEGMENT_HEAD_SIZE && badBlocks.length === 0 && decoded.mark === null;
+    return { path, firstIndex, decoded, firstMs, firstOffset, isFirstUnreadable, isEmptied };
   } finally {
     await file.close();
   }

@@ -89,11 +89,12 @@ export async function recoverLog(recovery: RecoveryOptions): Promise<RecoveredLo
 
 /** Reads the heads into a list, and their faults into `damage`. A log is never opened without its journal's copies. */
 async function readReplayedHeads(
-  { disk, directory, logUid, writeJournal }: LogOptions, firstIndexes: readonly number[], damage: DamageRange[],
+  { disk, directory, logUid, writeJournal, mayHaveCopy }: LogOptions, firstIndexes: readonly number[],
+  damage: DamageRange[],
 ): Promise<ReadSegment[]> {
   const readAll = (): Promise<ReadSegment[]> => {
     damage.length = 0;
-    return readHeads(disk, directory, logUid, firstIndexes, (range) => damage.push(range));
+    return readHeads(disk, directory, logUid, firstIndexes, (range) => damage.push(range), mayHaveCopy);
   };
   const read = await readAll();
   const { segment, decoded } = read[read.length - 1]!;
@@ -116,7 +117,10 @@ async function tidy(recovery: RecoveryOptions): Promise<number[]> {
   return firstIndexes;
 }
 
-/** Removes the files that `readHeads` left out. After a trim or a truncation, they would pass for a part of the log. */
+/**
+ * Removes the files that `readHeads` left out. After a trim or a truncation, a duplicate would pass for a part of the
+ * log. An emptied file has the name that a repair needs.
+ */
 async function removeDuplicates(
   { disk, directory }: LogOptions, firstIndexes: readonly number[], read: readonly ReadSegment[],
 ): Promise<void> {

@@ -237,8 +237,11 @@ export class Scrubber {
       const noEntries = { firstIndex, lastIndex: firstIndex - 1, firstOffset, lastOffset: firstOffset - 1 };
       result.rewritten.push({ file, position: 0, ...noEntries, reason });
     } catch (error) {
-      // The segment was trimmed or truncated, or else the scan of its batches reports the missing file.
       if (!(error instanceof DiskError) || error.code !== 'ENOENT') throw error;
+      // The segment was trimmed or truncated, or else the scan of its batches finds that its file is missing.
+      if (segment.state !== SegmentState.ACTIVE || segment.count > 0) return;
+      const restored = await restoreIfDetached(this.#parts, segment, endBefore(segment));
+      if (restored !== null) result.restored.push(restored);
     }
   }
 

@@ -16,7 +16,7 @@ const SEED = testSeed('bucket/repair');
 const VALUES = Array.from({ length: 9 }, (_, offset) => `<record ${offset}>`);
 const LATER = ['<later 0>', '<later 1>'];
 
-type Target = 'body' | 'header' | 'segment';
+type Target = 'body' | 'header' | 'segment' | 'emptied segment';
 
 /** Appends three records to each segment. */
 async function fill(story: Story, life: Life, values = VALUES): Promise<void> {
@@ -37,6 +37,7 @@ function destroy(disk: SimDisk, value: string, target: Target): string {
   const positionIn = (path: string): number => disk.contents(path).indexOf(value);
   const [path] = disk.media.files().find(([one]) => one.endsWith('.seg') && positionIn(one) >= 0)!;
   if (target === 'segment') disk.vanish(path);
+  else if (target === 'emptied segment') disk.cutShort(path, 0);
   else disk.corrupt(path, positionIn(path) - (target === 'header' ? BATCH_HEADER_SIZE / 2 : 0));
   return path;
 }
@@ -76,6 +77,7 @@ const CASES: readonly [Target, number][] = [
   ['header', 7],
   ['segment', 4],
   ['segment', 0],
+  ['emptied segment', 4],
 ];
 
 for (const [target, offset] of CASES) {
