@@ -18,6 +18,11 @@ export const JOB_EVENTS: EventTable = {
     message: 'Appending to a dead-letter log failed.',
     remedy: 'make that log writable',
   },
+  'results log created again': {
+    message: "A group's results log was missing or empty after a recovery, so the node has set it up again.",
+    effect: 'writes continue; the results of earlier jobs are missing',
+    remedy: 'run the earlier jobs again if you need their results',
+  },
   'results not stored': {
     message: 'Appending to a result log failed.',
     remedy: 'make that log writable',

@@ -75,6 +75,38 @@ test('a group named sqs does not open a results log, even under another name', a
   assert.is(await readAsViewer(world, 'renamed'), 'FORBIDDEN');
 });
 
+test('a results log is created again once it cannot be undeleted, and stays bound to its source', async () => {
+  const { world, worker } = await withGroup({}, [], { policy });
+  await new Operator(world).do('alter', KEEPS);
+  await complete(worker, 'first');
+  ok(await worker.client.deleteLog(RESULTS));
+  await complete(worker, 'second');
+  assert.is(world.service.find(RESULTS, null), null);
+
+  world.node.replicas.trash.makeRoom();
+  await world.advance(1000);
+  await complete(worker, 'third');
+  assert.is(await resultOf(worker, 2), 'third');
+  assert.is(replicaOf(world, RESULTS).descriptor.settings.retainMs, KEEPS.resultsMs);
+  assert.is(await readAsViewer(world, RESULTS), 'FORBIDDEN');
+});
+
+test('an empty log becomes the results log only if it has the settings that a recovery leaves', async () => {
+  for (const [retainMs, result] of [
+    [KEEPS.resultsMs, 'kept'],
+    [0, null],
+  ] as const) {
+    const { world, worker } = await withGroup({}, [], { policy });
+    await new Operator(world).do('alter', KEEPS);
+    ok(await worker.client.deleteLog(RESULTS));
+    ok(await worker.client.createLog(RESULTS, { retainMs, compressions: UNCOMPRESSED_ONLY }));
+    await complete(worker, 'kept');
+    assert.is(replicaOf(world, RESULTS).committedEnd, result === null ? 0 : 1);
+    assert.is(await readAsViewer(world, RESULTS), result === null ? 'OK' : 'FORBIDDEN');
+    if (result !== null) assert.is(await resultOf(worker, 0), result);
+  }
+});
+
 test('a results log that was a shared dead-letter queue needs consume on its source', async () => {
   const { world, worker } = await withGroup({}, [], { policy });
   ok(await worker.client.createLog(RESULTS, { compressions: UNCOMPRESSED_ONLY }));

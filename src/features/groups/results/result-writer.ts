@@ -1,19 +1,22 @@
 // Appends records to a group's results log, which another node may lead, and retries after temporary failures.
 //
 // Invariant: a write ends within its time limit, even if the disk or the other node never responds.
+import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import type { HandoffTarget } from '../../../serve/handoffs.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { NOT_QUEUED } from '../../../serve/tasks.ts';
 import { BatchBuilder } from '../../../wire/batch.ts';
 import { sizeAlone } from '../../../wire/dead-letter.ts';
-import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
-import { resultsLogOf } from '../../../wire/groups/job-outcomes.ts';
+import { ErrorCode, nullIf, ProtocolError } from '../../../wire/errors.ts';
+import { resultsLogOf, resultsLogsOf } from '../../../wire/groups/job-outcomes.ts';
+import { UNCOMPRESSED_ONLY } from '../../../wire/keys.ts';
 import { NONE } from '../../../wire/limits.ts';
 import type { RecordInput } from '../../../wire/record.ts';
 import type { Logs } from '../../../wire/session/logs.ts';
 import { NO_NOTE, Outcome } from '../../../wire/streams/stream.ts';
 import { useOf } from '../dead-letters/dead-log.ts';
 import type { Leader } from '../leader.ts';
+import { createResultsLog } from './results-log.ts';
 import { findResultsLog } from './results-name.ts';
 
 /** The time limit of a write. It is below the request timeout, so the worker still gets a response. */
@@ -89,8 +92,10 @@ export class ResultWriter {
         return await work();
       } catch (error) {
         if (!(error instanceof ProtocolError)) throw error;
-        if (error.status === ErrorCode.LOG_CHANGED) this.#logUid = null;
+        const isGone = error.status === ErrorCode.LOG_NOT_FOUND && this.#logUid !== null;
+        if (error.status === ErrorCode.LOG_CHANGED || isGone) this.#logUid = null;
         else if (!isTemporary(error)) throw error;
+        if (isGone) continue;
       }
       const deadlineMs = this.#leader.nowMs + POLL_MS;
       await new Promise((expire) => deadlines.add({ bucket: NOT_QUEUED, deadlineMs, expire }));
@@ -111,8 +116,8 @@ export class ResultWriter {
   }
 
   async #append(logs: Logs, batch: Buffer): Promise<HandoffTarget> {
-    const { service, replica } = this.#leader;
-    if (this.#logUid === null) this.#log = await findResultsLog(service, replica.name, this.#group);
+    const { replica } = this.#leader;
+    if (this.#logUid === null) await this.#findLog(logs);
     const log = this.#log;
     if (this.#logUid === null) {
       const { logUid } = await logs.confirmedState({ log });
@@ -129,6 +134,37 @@ export class ResultWriter {
     return { log, logUid, nextOffset };
   }
 
+  /** Creates the results log again if it was lost. A log that an operator has deleted may still be undeleted. */
+  async #findLog(logs: Logs): Promise<void> {
+    const { service, replica, context } = this.#leader;
+    this.#log = await findResultsLog(service, replica.name, this.#group);
+    const use = await useOf(logs, this.#log, replica.name);
+    if (use === 'own') return;
+    if (use === 'foreign') this.#log = resultsLogsOf(replica.name, this.#group)[1];
+    const resultsMs = replica.modules.view(GROUPS).get(this.#group)?.resultsMs ?? 0;
+    if (resultsMs === 0 || !(await this.#mayCreate(logs, resultsMs))) return;
+    await createResultsLog(service, logs, { log: replica.name, group: this.#group }, this.#log, resultsMs);
+    context.logEvent('warn', 'results log created again', { log: replica.name, group: this.#group });
+  }
+
+  async #mayCreate(logs: Logs, resultsMs: number): Promise<boolean> {
+    const log = this.#log;
+    const state = await logs.confirmedState({ log }).catch(nullIf(ErrorCode.LOG_NOT_FOUND));
+    const { service } = this.#leader;
+    if (state !== null) {
+      // A recovery from an empty replica, or an interrupted creation, leaves only the settings of a results log.
+      const settings = service.find(log, null)?.log.settings;
+      return (
+        state.nextOffset === 0 &&
+        settings?.retainMs === resultsMs &&
+        settings.compressions === UNCOMPRESSED_ONLY
+      );
+    }
+    const deleted = service.parts.directory.listDeleted(log, true);
+    // A log that `cluster recover` has given up has no final figures.
+    return !deleted.some(({ name, figures }) => name === log && figures !== undefined);
+  }
+
   #warn(reason: string): void {
     const { context, replica, leads } = this.#leader;
     if (this.#isFailing || !leads) return;
@@ -138,7 +174,9 @@ export class ResultWriter {
       group: this.#group,
       reason,
       effect: 'the jobs are done, and their status says that the result is missing',
-      remedy: `make the log ${this.#log} writable; "sidelog group alter --results" creates it if it is missing`,
+      remedy:
+        `make the log ${this.#log} writable; if it was deleted, undelete it, or create it again with ` +
+        `"sidelog group alter ${replica.name} ${this.#group} --results TIME"`,
     });
   }
 }

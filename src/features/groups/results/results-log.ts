@@ -6,6 +6,7 @@ import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import { recordEnd, unpackOrEmpty } from '../../../replica/records/unpack.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
+import type { NodeService } from '../../../serve/service.ts';
 import { ErrorCode, hasCode, invalidArgument, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import { resultsLogOf, resultsLogsOf } from '../../../wire/groups/job-outcomes.ts';
 import { NAME_SIZE_MAX, NONE } from '../../../wire/limits.ts';
@@ -52,9 +53,7 @@ async function prepareLog(
   const logs = service.open(SERVER_IDENTITY);
   try {
     await checkName(request, replica, logs, plan, name);
-    await ensureKeyedLog(logs, name, { retainMs: plan.resultsMs });
-    const source = { log: fields.log, kind: 'group', name: fields.group } as const;
-    await new DeadLetterWriter(logs, name, source, service.parts.context.maxBatchBytes).prepare();
+    await createResultsLog(service, logs, fields, name, plan.resultsMs);
     await endSharing(logs, name, fields.log);
     await logs.alter({ log: name }, { retainMs: plan.resultsMs, compressions: UNCOMPRESSED_ONLY });
   } catch (error) {
@@ -64,6 +63,19 @@ async function prepareLog(
   } finally {
     logs.end();
   }
+}
+
+/** Creates the log `name` if it is missing, and binds it to the group's log. Safe to repeat. Rejects with ProtocolError. */
+export async function createResultsLog(
+  service: NodeService,
+  logs: Logs,
+  { log, group }: Request['fields'],
+  name: string,
+  resultsMs: number,
+): Promise<void> {
+  await ensureKeyedLog(logs, name, { retainMs: resultsMs });
+  const source = { log, kind: 'group', name: group } as const;
+  await new DeadLetterWriter(logs, name, source, service.parts.context.maxBatchBytes).prepare();
 }
 
 /** The log may once have been a shared dead-letter log, whose source need not count for readers (serve/permissions/sources.ts). */
