@@ -116,6 +116,14 @@ async function joinKafkaGroup(group: string): Promise<void> {
   client.close();
 }
 
+async function runJob(settlement: object): Promise<void> {
+  await append('jobs', ['job']);
+  const post = async (path: string, body?: string): Promise<string> =>
+    (await fetch(`http://${n1.address}/v1/logs/jobs/groups/mail/${path}`, { method: 'POST', body })).text();
+  const [, token] = /"token":"([^"]+)"/.exec(await post('claim?wait=10s'))!;
+  assert.not.match(await post('settle', JSON.stringify({ token, ...settlement })), '"error"');
+}
+
 function removeSegments({ dataDir }: ClusterNode, log: string): void {
   for (const path of segmentsOf(dataDir, log)) rmSync(path);
 }
@@ -132,7 +140,8 @@ function damageLogs(): void {
   }
   removeSegments(n1, 'unopened');
   removeSegments(n1, 'lag-unopened');
-  for (const node of cluster.nodes) removeSegments(node, 'none');
+  for (const node of cluster.nodes)
+    for (const log of ['none', 'failures', 'jobs.mail.results']) removeSegments(node, log);
   const folders = ['unopened', 'lag-unopened'].map((log) => folderOf(n2.dataDir, log));
   for (const folder of folders) writeFileSync(join(folder, 'log.json'), 'corrupt');
 }
@@ -146,6 +155,14 @@ test('a log with a leader is not recovered', async () => {
   }
   await n1.ask((client) => client.logs.create('heads', { segmentBytes: 1024 * 1024 }));
   await append('heads', LARGE);
+  await n1.ask(async (client) => {
+    await client.logs.create('jobs');
+    await client.groups.create('jobs', 'mail', { resultsMs: 3_600_000, deadLog: 'failures', maxAttempts: 1 });
+  });
+  await runJob({ action: 'dead' });
+  await until(
+    async () => (await n1.ask((client) => client.groups.describe('jobs', 'mail'))).deadWaiting === 1,
+  );
   await joinKafkaGroup('before');
   await inSync();
   assert.match((await recover('one-intact', '--accept-loss')).stderr, 'has a majority');
@@ -209,6 +226,14 @@ test('a log without a readable replica is deleted, and its name is free', async 
   assert.match(await recoverAsAdvised('none'), 'the log is deleted');
   await n1.ask((client) => client.logs.create('none'));
   await continuesWith('none', []);
+});
+
+test("the loss of a group's dead jobs and results is announced, and later results are stored", async () => {
+  assert.match(await recoverAsAdvised('failures'), 'group mail of jobs has 1 dead job in this log');
+  assert.match(await recoverAsAdvised('jobs.mail.results'), 'group mail of jobs has the results');
+  await runJob({ result: 'sent' });
+  const job = await (await fetch(`http://${n1.address}/v1/logs/jobs/groups/mail/jobs/1`)).json();
+  assert.is(job.resultState, 'present');
 });
 
 test('a hidden log is recovered by its name', async () => {
