@@ -73,6 +73,21 @@ test('a retention that deletes records says how many, and wants --yes where nobo
   assert.is((await sidelog('log', 'alter', 'kept', '--retain-time', '1m')).code, 0, 'a longer time than now deletes nothing');
 });
 
+test('a retention that deletes unread records now or soon names their consumer', async () => {
+  await filled('needed');
+  await client.positions.put('needed', 'billing', 600);
+  await client.positions.put('needed', 'audit', RECORDS);
+  const refusalOf = async (...options: string[]): Promise<string> =>
+    (await sidelog('log', 'alter', 'needed', ...options)).stderr;
+  const unread = '400 records that consumer "billing" has not read; if that is meant, add --yes\n';
+  assert.is(await refusalOf('--retain-time', '10m'), `sidelog: --retain-time 10m on log "needed" soon deletes ${unread}`);
+  assert.match(await refusalOf('--retain-time', '1ms'), `permanently; now or soon, it deletes ${unread}`);
+  await client.groups.create('needed', 'mail');
+  assert.match(await refusalOf('--retain-bytes', '1B'), '1,000 records that group "mail" has not read, and unread records of 1 other consumer');
+  assert.is((await client.logs.describe('needed')).retainMs, 0);
+  assert.is(await refusalOf('--retain-time', '1d'), '', 'the consumers have a day');
+});
+
 test('at a terminal it asks, and anything but yes changes nothing', async () => {
   if (!skipUnless(hasTerminal, 'needs script(1) for a terminal')) return;
   await filled('asked');

@@ -4,7 +4,7 @@ import type { CompactionStatus, LogAlteration, LogDescription } from '../../clie
 import { Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import type { FullDescription } from '../../http/logs/log-settings.ts';
 import type { BufferPage } from '../../http/streams/stream-buffer.ts';
-import { exactDuration, exactSize, formatSize } from '../../text/units.ts';
+import { exactDuration, formatSize } from '../../text/units.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
 import { compactionRows, compactionStatus, isCompacted } from '../compaction/describe.ts';
@@ -14,7 +14,8 @@ import { backlogOf } from './log-backlog.ts';
 import { MIRROR_COMMANDS } from './log-mirror.ts';
 import { ALTER_OPTIONS, alteration, BUFFER_OPTIONS, bufferChanges, CREATE_OPTIONS, createSettings } from './log-options.ts';
 import { makeStream, streamSettings, withStreamFacts } from './log-stream.ts';
-import { checkName, describeNow, offsetWithin, placeOperand } from '../operands.ts';
+import { describeRetention, firstOf } from './retention-effect.ts';
+import { checkName, offsetWithin, placeOperand } from '../operands.ts';
 import { counted, JSON_OPTION, printResult, wantsJson } from '../output/output.ts';
 import { fetchPage } from '../page.ts';
 import { printJson, writeStdout } from '../output/stdout.ts';
@@ -101,7 +102,8 @@ const COMMANDS: readonly LogCommand[] = [
     summary: 'change the retention, replication or other settings of a log',
     options: { ...ALTER_OPTIONS, yes: YES_OPTION },
     details:
-      'Asks for confirmation before it deletes records or replicas, or partitions a plain log; scripts pass --yes.',
+      'Asks for confirmation before it deletes records or replicas, partitions a plain log, or sets a retention time ' +
+      'that unread records will soon exceed; scripts pass --yes.',
     prepare: prepareAlter,
   },
   {
@@ -231,7 +233,7 @@ async function confirmAlteration(
 ): Promise<void> {
   const deletes = changes.retainMs || changes.retainBytes || changes.dropRead;
   const logs = deletes ? await recordLogsOf(client, values, log) : [];
-  const retention = await effectOnRecords(logs, (one) => effectOfRetention(client, one, changes));
+  const retention = await describeRetention(client, log, logs, changes);
   if (retention !== null) await confirm(values, retention);
   const replication = await effectOfReplication(client, log, changes);
   if (replication !== null) await confirm(values, replication);
@@ -250,13 +252,10 @@ async function effectOnReaders(client: Client, log: string): Promise<string | nu
   return `--compact is permanent, and ${readers} of log "${log}" will then receive copies of old records`;
 }
 
-/** For a partitioned topic, returns the effect on the first partition that has one, and counts the others. */
 async function effectOnRecords(
   logs: readonly string[], effectOf: (log: string) => Promise<string | null>,
 ): Promise<string | null> {
-  const effects = (await Promise.all(logs.map(effectOf))).filter((one) => one !== null);
-  if (effects.length <= 1) return effects[0] ?? null;
-  return `${effects[0]}; it also affects ${counted(effects.length - 1, 'other partition')}`;
+  return firstOf(await Promise.all(logs.map(effectOf)));
 }
 
 function prepareBuffer({ values, operands }: CommandInput): (client: Client) => Promise<void> {
@@ -316,25 +315,6 @@ async function effectOfDropRead(client: Client, log: string, { dropRead, compact
   return `--drop-read deletes the ${read.toLocaleString('en')} records of log "${log}" that were read, permanently`;
 }
 
-/** Says how many records a shorter retention would delete, by age exactly, by size about; null when none. */
-async function effectOfRetention(client: Client, log: string, { retainMs, retainBytes, compact }: LogAlteration): Promise<string | null> {
-  if (!retainMs && !retainBytes) return null;
-  const now = await describeNow(client, log);
-  if (!now.isCurrent) return `this node cannot say how many records of log "${log}" that deletes, permanently`;
-  const total = now.committedEnd - now.logStart;
-  const byAge = isShorter(retainMs, now.retainMs) ? (await client.findOffset(log, Math.max(0, Date.now() - retainMs), { linearizable: false })).offset - now.logStart : 0;
-  const bySize = isShorter(retainBytes, now.retainBytes) ? Math.ceil(total * Math.max(0, 1 - retainBytes / now.bytes)) : 0;
-  const gone = Math.min(total, Math.max(byAge, bySize));
-  if (gone <= 0) return null;
-  const keepsLatest = compact === true || (await isCompacted(client, log));
-  // A compacted log refuses a size limit.
-  if (keepsLatest && retainBytes) return null;
-  const count = `${bySize > byAge ? 'about ' : ''}${gone.toLocaleString('en')} of the ${total.toLocaleString('en')} records`;
-  const limit = bySize > byAge ? `--retain-bytes ${exactSize(retainBytes!)}` : `--retain-time ${exactDuration(retainMs!)}`;
-  if (keepsLatest) return `${limit} expires ${count} of log "${log}": each key's latest value is kept, and the rest is deleted permanently`;
-  return `${limit} deletes ${count} of log "${log}", permanently`;
-}
-
 /** Says how many copies would go; null when none. */
 async function effectOfReplication(client: Client, log: string, { replication }: LogAlteration): Promise<string | null> {
   if (!replication) return null;
@@ -345,11 +325,6 @@ async function effectOfReplication(client: Client, log: string, { replication }:
   const left = replication === 1 ? 'the one that is left is lost with its node' : `${replication} are left`;
   const deleted = `${copies - replication} of the ${copies} copies of log "${log}"`;
   return `--replication ${replication} deletes ${deleted}, and ${left}`;
-}
-
-/** 0 keeps everything. */
-function isShorter(wished: number | undefined, present: number): wished is number {
-  return wished !== undefined && wished !== 0 && (present === 0 || wished < present);
 }
 
 /** Resolves when `--yes` was given or a person at the terminal agrees. `effect` is a sentence without its full stop. Throws CliError. */
