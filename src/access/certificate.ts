@@ -22,6 +22,7 @@ import { isoTime } from './expiry-watch.ts';
 import { Revocations } from './revocations.ts';
 import type { Revoked } from './revocations.ts';
 import { readSettingFile } from './setting-file.ts';
+import { shellWord } from '../wire/shell-word.ts';
 
 export interface TlsFiles extends TlsIdentity {
   /** Unix ms between which the certificate is valid. */
@@ -60,7 +61,7 @@ export function tlsPaths({ tlsCert, tlsKey, tlsDir, clientCa, clusterCa, crl }: 
     clientCa: place('--client-ca', clientCa, found.ca), clusterCa: place('--cluster-ca', clusterCa, found.ca),
   };
   if (paths.cert !== null && paths.key !== null) return paths;
-  throw new SettingError(`--tls-dir ${tlsDir}: has no server.pem with server-key.pem, nor tls.crt with tls.key; make them with: sidelog certs init --dir ${tlsDir}`);
+  throw new SettingError(`--tls-dir ${tlsDir}: has no server.pem with server-key.pem, nor tls.crt with tls.key; make them with: sidelog certs init --dir ${shellWord(tlsDir!)}`);
 }
 
 /** The contents of the files, in the order of TLS_FILES; empty for those that are not used or need not be there. */

@@ -12,6 +12,7 @@ import type { RecoveryPlan } from './recovery.ts';
 import type { JudgedLog, JudgedReplica, ReplicaStatus, StatusSight } from './status.ts';
 import type { CatalogLog } from './types.ts';
 import { hasMajority } from './wishes.ts';
+import { shellWord } from '../wire/shell-word.ts';
 
 export interface Finding {
   readonly problem: string;
@@ -37,7 +38,8 @@ export function diagnose(
   plan: RecoveryPlan | null,
 ): Diagnosis {
   if (judged.log.phase === 'deleted') return { ...NO_FINDING, note: DELETED_NOTE, stopsWrites: true };
-  const needsRecovery = plan !== null && !plan.hasLeader && !lacksMajority(judged.replicas);
+  const lacksNodes = judged.replicas.some(({ votes }) => votes) && lacksMajority(judged.replicas);
+  const needsRecovery = plan !== null && !plan.hasLeader && !lacksNodes;
   const outage = needsRecovery ? lossOf(catalog, judged) : outageOf(catalog, sight, judged);
   const finding = outage ?? weaknessOf(catalog, sight, judged) ?? NO_FINDING;
   const isAcceptable = plan?.hasLeader === true && judged.log !== catalog.own;
@@ -105,14 +107,15 @@ function lossOf(catalog: Catalog, { log, replicas }: JudgedLog): Finding {
 }
 
 function recoverCommandFor({ name }: CatalogLog): string {
-  return `sidelog cluster recover ${name.startsWith('$') ? `'${name}'` : name}`;
+  return `sidelog cluster recover ${shellWord(name)}`;
 }
 
 function wayBack(catalog: Catalog, sight: StatusSight, log: CatalogLog, down: JudgedReplica[]): string {
   const isCatalogUp = log !== catalog.own && hasMajority(sight.health, catalog.own);
   // No command can name the coordinator's log. It is replaced once its nodes are removed (plan.ts).
-  const recovery = log.name === KAFKA_GROUPS_LOG ? 'remove --force NODE' : `recover ${log.name}`;
-  const command = isCatalogUp ? `sidelog cluster ${recovery}` : 'sidelog recover';
+  const recovery =
+    log.name === KAFKA_GROUPS_LOG ? 'sidelog cluster remove --force NODE' : recoverCommandFor(log);
+  const command = isCatalogUp ? recovery : 'sidelog recover';
   if (down.every(({ isRemoved }) => isRemoved)) {
     return `a removed or replaced node cannot rejoin: ${command}`;
   }

@@ -34,7 +34,7 @@ export function explainOtherCluster(address: string, { clusterId, mayYield }: Ot
   if (mayYield) return `${problem}. That node is empty, and joins this one if its own --join names this node`;
   return (
     `${problem}, which would never get this node's records, so it accepts no writes. To join that cluster, copy the ` +
-    'records that you need with "sidelog consume --json", and start this node with an empty --data-dir. ' +
+    'records that you need with "sidelog consume LOG --json", and start this node with an empty --data-dir. ' +
     'To keep this node separate, restart it without that address'
   );
 }

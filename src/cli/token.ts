@@ -13,6 +13,7 @@ import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from 
 import { parsedOption, setting } from './connection.ts';
 import { printJson, writeStdout } from './output/stdout.ts';
 import { formatTable } from './output/terminal.ts';
+import { shellWord } from '../wire/shell-word.ts';
 
 const USUAL = 'tokens.csv';
 /** Older revocations are removed from the file. The nodes that have read them keep them. */
@@ -56,7 +57,7 @@ async function create({ values, operands }: CommandInput): Promise<ExitCode> {
   }
   inFolder(file, () => appendWhole(file, added));
   void writeStdout(`${secret}\n`);
-  if (process.stdout.isTTY) process.stderr.write(`\nThis is shown once. Next:\n  sidelog serve --tokens ${file} …\n  SIDELOG_TOKEN=… sidelog log list …\n`);
+  if (process.stdout.isTTY) process.stderr.write(`\nThis is shown once. Next:\n  sidelog serve --tokens ${shellWord(file)} …\n  SIDELOG_TOKEN=… sidelog log list …\n`);
   return Exit.ok;
 }
 

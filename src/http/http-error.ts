@@ -107,7 +107,7 @@ const SENTENCES: ReadonlyMap<number, string> = new Map<number, string>([
   [ErrorCode.BATCH_TOO_LARGE, 'the records are too large for one batch: send fewer, or raise --max-batch'],
   [
     ErrorCode.UNSUPPORTED_COMPRESSION,
-    'the log takes only compressed batches: add none with "sidelog log alter --compressions"',
+    'the log takes only compressed batches: add none with "sidelog log alter LOG --compressions LIST"',
   ],
   [ErrorCode.STORAGE_FULL, 'the disk is full: free some space, then try again'],
   [ErrorCode.LOG_STOPPED, 'the log has stopped on this node: "sidelog status" says why'],

@@ -25,6 +25,6 @@ export function reportEarlierSegmentSize(segmentBytes: number, directory: Direct
     log: first.name,
     actual: exactSize(first.settings.segmentBytes),
     logs: logs.length,
-    remedy: `run "sidelog log alter LOG --segment-bytes ${exactSize(segmentBytes)}" for each existing log`,
+    remedy: 'a log keeps the segment size that it was created with; to change it, create a new log',
   });
 }

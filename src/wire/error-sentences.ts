@@ -46,7 +46,7 @@ const SENTENCES: Readonly<Record<string, string>> = {
   IDEMPOTENCY_KEY_REUSED:
     'this idempotency key came with another request before, so nothing was stored; give each its own key',
   KEY_CHANGED: 'a key has a newer record than its condition allows, so nothing was appended; read it again',
-  NO_KEY_INDEX: 'the log has no key index; enable it with "sidelog log alter --key-index"',
+  NO_KEY_INDEX: 'the log has no key index; enable it with "sidelog log alter LOG --key-index"',
   NOT_LEADER: 'this node does not lead the log; try again, or use its leader',
   NO_LEADER: 'the log has no leader at the moment; try again, and see "sidelog cluster status"',
   TIMEOUT: 'the request was not finished in time',

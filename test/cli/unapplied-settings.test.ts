@@ -56,7 +56,7 @@ test('--segment-bytes is reported while logs have an earlier default', async () 
   assert.equal(await reportsOf(dataDir, ['--segment-bytes', '4MiB'], createOwn), []);
   assert.equal(await reportsOf(dataDir, ['--segment-bytes', '4MiB']), []);
   const reports = await reportsOf(dataDir, ['--segment-bytes', '8MiB']);
-  assert.match(reports.join('\n'), /^--segment-bytes, default, .*--segment-bytes 8MiB".*$/);
+  assert.match(reports.join('\n'), /^--segment-bytes, default, .*create a new log.*$/);
 });
 
 test.run();

@@ -138,7 +138,7 @@ export const PROTOCOL_ERRORS: Readonly<Record<keyof typeof ErrorCode, ErrorExpla
     meaning: 'A key has a newer record than the condition allows.',
     remedy: 'Read the key again.',
   },
-  NO_KEY_INDEX: { meaning: 'The log has no key index.', remedy: 'Run `sidelog log alter --key-index`.' },
+  NO_KEY_INDEX: { meaning: 'The log has no key index.', remedy: 'Run `sidelog log alter LOG --key-index`.' },
   NOT_LEADER: { meaning: 'This node does not lead the log.', remedy: 'Retry at the leader.' },
   NO_LEADER: {
     meaning: 'The log has no reachable leader.',

@@ -52,7 +52,9 @@ export async function show({ values, operands: [url] }: CommandInput): Promise<E
   if (wantsJson(values)) printJson(summary);
   else void writeStdout(summary.instances.length > 0 ? describePool(summary) : describe(summary));
   if (summary.missing.length === 0) return Exit.ok;
-  throw new CliError(`${summary.missing[0]} is missing: "sidelog restore --accept-loss" restores the rest`);
+  throw new CliError(
+    `${summary.missing[0]} is missing: "sidelog restore URL --accept-loss" restores the rest`,
+  );
 }
 
 /**

@@ -31,6 +31,7 @@ import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from 
 import { choiceOption, parsedOption } from '../connection.ts';
 import { printJson, writeStderr, writeStdout } from '../output/stdout.ts';
 import { formatTable } from '../output/terminal.ts';
+import { shellWord } from '../../wire/shell-word.ts';
 
 const DAY_MS = 86_400_000;
 const AUTHORITY_MS = 3650 * DAY_MS;
@@ -126,7 +127,7 @@ async function init({ values }: CommandInput): Promise<ExitCode> {
   rmSync(join(dir, LIST), { force: true });
   rmSync(join(dir, HISTORY_FILE), { force: true });
   record(dir, [outputs[3]!, outputs[5]!].map(issuedIn));
-  report(dir, outputs, `sidelog serve --tls-dir ${dir}`, `sidelog status --tls-dir ${dir}`);
+  report(dir, outputs, `sidelog serve --tls-dir ${shellWord(dir)}`, `sidelog status --tls-dir ${shellWord(dir)}`);
   return Exit.ok;
 }
 
@@ -155,14 +156,14 @@ async function issue({ values, operands }: CommandInput): Promise<ExitCode> {
   writeAll(out, outputs);
   if (resolve(out) !== resolve(dir, name)) keepCopy(dir, name, certificate);
   if (replaced !== null) writeStderr(`sidelog: ${replacedNote(dir, issuedOf(replaced), revokes)}\n`);
-  report(out, [...outputs, ...lists], kind === 'server' ? `sidelog serve --tls-dir ${out}` : `sidelog log list --tls-dir ${out}`);
+  report(out, [...outputs, ...lists], kind === 'server' ? `sidelog serve --tls-dir ${shellWord(out)}` : `sidelog log list --tls-dir ${shellWord(out)}`);
   return Exit.ok;
 }
 
 function replacedNote(dir: string, { name, serial }: Issued, isRevoked: boolean): string {
   const subject = `the old certificate of ${printable(name)}`;
   if (isRevoked) return `${subject} is revoked; if no server reads ${join(dir, LIST)}, copy that file to one`;
-  return `${subject} stays valid; when it is no longer in use, run: sidelog certs revoke ${serial} --dir ${dir}`;
+  return `${subject} stays valid; when it is no longer in use, run: sidelog certs revoke ${serial} --dir ${shellWord(dir)}`;
 }
 
 function issuedIn({ text }: Output): Issued {
@@ -451,12 +452,12 @@ async function renew({ values, operands: [name] }: CommandInput): Promise<ExitCo
     outputs.push(...renewedFiles({ path, text: readText(path) }, text).map((file) => ({ ...file, secret: false })));
   }
   if (outputs.length === 0 && name !== undefined) {
-    throw new CliError(`"${name}" has no certificate to renew in ${dir}, or it is revoked; see: sidelog certs show ${dir}`);
+    throw new CliError(`"${name}" has no certificate to renew in ${dir}, or it is revoked; see: sidelog certs show ${shellWord(dir)}`);
   }
   if (outputs.length === 0) throw new CliError(`there are no certificates of this authority in ${dir}`);
   record(dir, renewed);
   inFolder(dir, () => outputs.forEach(replace));
-  report(dir, outputs, `sidelog certs show ${dir}`);
+  report(dir, outputs, `sidelog certs show ${shellWord(dir)}`);
   return Exit.ok;
 }
 
@@ -469,7 +470,7 @@ async function revoke({ values, operands }: CommandInput): Promise<ExitCode> {
   const recorded = isFile(named) ? [] : readHistory(dir).filter(({ name, serial }) => name === named || serial === named.toLowerCase());
   const keys = [...own.map(issuedOf), ...recorded].map(({ key }) => key);
   if (keys.length === 0 && files.length > 0) throw new CliError(`${named} is not a certificate of the authority in ${dir}`);
-  if (keys.length === 0) throw new CliError(`there is no certificate of "${named}" in ${dir}; name its file, or see: sidelog certs show ${dir}`);
+  if (keys.length === 0) throw new CliError(`there is no certificate of "${named}" in ${dir}; name its file, or see: sidelog certs show ${shellWord(dir)}`);
   const outputs = revokeSerials(dir, issuer, serialsOfKeys(dir, issuer, keys, own));
   report(dir, outputs, `sidelog certs issue … --force, if ${named} gets a new one`);
   return Exit.ok;

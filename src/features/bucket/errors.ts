@@ -14,7 +14,8 @@ export class BucketError extends Error {
  * has replaced it.
  */
 export class BadObjectError extends BucketError {
-  static readonly ADVICE = 'put the object back, or restore the rest with "sidelog restore --accept-loss"';
+  static readonly ADVICE =
+    'put the object back, or restore the rest with "sidelog restore URL --accept-loss"';
 
   constructor(key: string, problem: string) {
     super(`${key} ${problem}`);

@@ -116,7 +116,7 @@ async function withoutSameRetention(
 async function checkRetentionChange({ logs }: Call, queue: Queue, retainMs: number): Promise<void> {
   const refusal = (reason: string): Error =>
     unsupported(
-      `${RETENTION} cannot be changed, because ${reason}. Use "sidelog log alter ${queue.name} --retain-time".`,
+      `${RETENTION} cannot be changed, because ${reason}. Use "sidelog log alter ${queue.name} --retain-time TIME".`,
     );
   if (!(await ownsLog(logs, queue))) throw refusal(`CreateQueue did not create the log ${queue.name}`);
   const isShorter = retainMs < ((await logs.describe(queue.ref)).retainMs || Infinity);

@@ -18,6 +18,7 @@ import type { LogRecovery } from './recovery/log-recovery.ts';
 import type { OwnCatalog } from './own-catalog.ts';
 import type { ClusterPeers } from './ports.ts';
 import type { ClusterStatus } from './report.ts';
+import { shellWord } from '../../wire/shell-word.ts';
 
 const TRANSFER_MS = 5_000;
 const TELL_MS = 3_000;
@@ -296,7 +297,7 @@ function refusalOfRemoval({ logs, nodes }: ClusterStatus, node: string): string 
   const advice = isAlive
     ? `${node} is alive: keep it running, and see sidelog cluster status`
     : `start ${node} again, or wait until sidelog cluster status shows the other replicas as whole; ` +
-      `if it is lost: sidelog cluster recover ${first.log}, or --force`;
+      `if it is lost: sidelog cluster recover ${shellWord(first.log)}, or --force`;
   return `${first.danger}${more}; ${advice}`;
 }
 

@@ -95,7 +95,7 @@ export function explainSetAside(note: SetAsideNote | WholeLogNote): string {
   if ('reason' in note) {
     return (
       `${note.reason}. Its files are kept in ${SET_ASIDE}/${note.uid}-* of the data directory until you delete ` +
-      'them: "sidelog restore --accept-loss" makes them readable'
+      'them: "sidelog restore FOLDER --accept-loss" makes them readable'
     );
   }
   const { uid, firstOffset, lastOffset } = note;

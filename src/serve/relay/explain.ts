@@ -5,6 +5,7 @@ import { optionsOf, ProtocolError } from '../../wire/errors.ts';
 import type { ErrorOptions } from '../../wire/errors.ts';
 import { BATCH_RECORDS_MAX } from '../../wire/limits.ts';
 import { NodeState, Role } from '../../wire/ops.ts';
+import { shellWord } from '../../wire/shell-word.ts';
 
 type Cluster = Directory['cluster'];
 
@@ -15,7 +16,7 @@ export function whyLeaderless(cluster: Cluster, place: Place | null): ErrorOptio
   }
   const message =
     `no node with a replica of this log is reachable. Start ${place.leader.node} again; ` +
-    `if it is lost, see "sidelog cluster recover ${place.log.name}"`;
+    `if it is lost, see "sidelog cluster recover ${shellWord(place.log.name)}"`;
   return { message, reason: 'replicas-lost' };
 }
 
@@ -31,7 +32,7 @@ export function whyUndeletable(cluster: Cluster, place: Place): string {
   if (names.length === 0 || !names.every((name) => dead.some(({ node }) => node === name))) return '';
   return (
     `the log was not deleted: it is only on ${names.join(', ')}, which cannot be reached. Start ${names[0]} ` +
-    `again; if it is lost, accept the loss with "sidelog cluster recover ${place.log.name}"`
+    `again; if it is lost, accept the loss with "sidelog cluster recover ${shellWord(place.log.name)}"`
   );
 }
 

@@ -46,7 +46,9 @@ export function tokenOf({ files }: ConnectionOptions): Reread<string | undefined
 export function tlsOf({ files, servername }: ConnectionOptions): Reread<TlsOptions> {
   const folder = files.tlsDir === undefined ? null : findTlsFiles(files.tlsDir, 'client');
   if (folder !== null && folder.ca === null && folder.cert === null) {
-    throw new RangeError(`tlsDir ${excerpt(files.tlsDir!)}: has no ca.pem or client.pem; see: sidelog certs`);
+    throw new RangeError(
+      `tlsDir ${excerpt(files.tlsDir!)}: has no ca.pem or client.pem; see: sidelog certs --help`,
+    );
   }
   if (folder !== null && files.tlsCert === undefined && (folder.cert === null) !== (folder.key === null)) {
     throw new RangeError(`tlsDir ${excerpt(files.tlsDir!)}: needs both client.pem and client-key.pem`);

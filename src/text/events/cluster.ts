@@ -158,7 +158,8 @@ export const CLUSTER_EVENTS: EventTable = {
   'replica set aside': {
     message: 'A replica that has diverged, or whose log was recovered, was moved to set-aside/.',
     effect: 'writes continue, without the records that were set aside',
-    remedy: 'read it with "sidelog restore --accept-loss", as docs/emergencies/rolled-back-node.md explains',
+    remedy:
+      'read it with "sidelog restore FOLDER --accept-loss", as docs/emergencies/rolled-back-node.md explains',
   },
   'recovered with loss': {
     message: 'This is the first startup after "sidelog recover".',

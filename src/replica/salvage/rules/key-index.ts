@@ -34,7 +34,7 @@ function salvageJobLog(context: SalvageContext): void {
   } else if (isInDoubt && RESULTS_SUFFIX.test(log.name)) {
     context.announce(
       'definitions',
-      'if this log has job results, their group cannot use it until an admin runs "sidelog group alter --results"',
+      'if this log has job results, their group cannot use it until an admin runs "sidelog group alter LOG GROUP --results TIME"',
     );
   }
 }
