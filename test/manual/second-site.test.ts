@@ -62,6 +62,10 @@ class Sites {
     });
   }
 
+  workUntil(name, group, job) {
+    return until(() => this.work(name, group).then(() => this.ran[group].includes(job)));
+  }
+
   /** Adds two jobs, of which the group `mail` finishes only the first, and an order that `billing` has read. */
   async doBusiness(name, label) {
     for (const group of GROUPS) await this.work(name, group);
@@ -77,19 +81,26 @@ class Sites {
 
   state(name) {
     return this.at(name, async (client) => ({
-      unread: (await client.logs.describe('orders')).committedEnd - (await client.positions.get('orders', 'billing')),
+      unread:
+        (await client.logs.describe('orders')).committedEnd -
+        (await client.positions.get('orders', 'billing')),
       crons: (await client.cron.list('jobs')).map(({ name }) => name),
       scheduled: (await client.schedules.list('jobs')).records.map(({ value }) => String(value)),
     }));
   }
 }
 
-const stateWith = (...labels) => ({ unread: 0, crons: ['report'], scheduled: labels.map((label) => `${label} reminder`) });
+const stateWith = (...labels) => ({
+  unread: 0,
+  crons: ['report'],
+  scheduled: labels.map((label) => `${label} reminder`),
+});
 
 test('a queue is drilled, moves to the second site and back, and survives an unplanned takeover', async () => {
   if (!skipUnlessInstalled('bash')) return;
   const sites = new Sites();
-  for (const address of ['east:8400', 'west:8400', '127.0.0.1:8499']) sites.addresses[address] = await freeAddress();
+  for (const address of ['east:8400', 'west:8400', '127.0.0.1:8499'])
+    sites.addresses[address] = await freeAddress();
   const east = sites.addresses['east:8400'];
   await sites.start('east', `# On east\nsidelog serve --data-dir data --listen ${east}`);
   await sites.shell(`export SIDELOG_TO=${east}
@@ -127,7 +138,7 @@ test('a queue is drilled, moves to the second site and back, and survives an unp
   await sites.doBusiness('east', 'fourth');
   const [due] = (await sites.at('east', (client) => client.schedules.list('jobs'))).records;
   await sites.at('east', (client) => client.schedules.run('jobs', due.id));
-  await until(async () => (await sites.work('east', 'ship'), sites.ran.ship.includes('first reminder')));
+  await sites.workUntil('east', 'ship', 'first reminder');
   await sleep(SAFE_AFTER_MS);
   await sites.servers.west.end();
   await sites.at('east', (client) => client.produce('orders', [{ value: 'missing' }]));
@@ -137,12 +148,16 @@ test('a queue is drilled, moves to the second site and back, and survives an unp
   assert.equal(await sites.state('west'), stateWith('second', 'third', 'fourth'));
 
   await sites.at('west', async (client) => {
-    for (const { id } of (await client.schedules.list('jobs')).records) await client.schedules.run('jobs', id);
+    for (const { id } of (await client.schedules.list('jobs')).records)
+      await client.schedules.run('jobs', id);
   });
   const labels = ['first', 'second', 'third', 'fourth'];
-  const expected = [...labels.flatMap((label) => [`${label} 1`, `${label} 2`]), ...stateWith(...labels).scheduled];
+  const expected = [
+    ...labels.flatMap((label) => [`${label} 1`, `${label} 2`]),
+    ...stateWith(...labels).scheduled,
+  ];
   for (const group of GROUPS) {
-    await until(async () => (await sites.work('west', group), sites.ran[group].includes('fourth reminder')));
+    await sites.workUntil('west', group, 'fourth reminder');
     assert.equal(sites.ran[group], expected);
   }
 
@@ -151,7 +166,10 @@ test('a queue is drilled, moves to the second site and back, and survives an unp
   const [promote] = recover.split('\nsidelog consume');
   await sites.shell(recover.replace('OFFSET', JSON.parse((await sites.shell(promote)).stdout).sourceOffset));
   const { records } = await sites.at('west', (client) => client.fetch('orders', { from: 'earliest' }));
-  assert.equal(records.map(({ value }) => String(value)), [...labels, 'missing']);
+  assert.equal(
+    records.map(({ value }) => String(value)),
+    [...labels, 'missing'],
+  );
 });
 
 test.run();

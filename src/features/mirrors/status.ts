@@ -46,7 +46,8 @@ export function mirrorStatus(node: Node, mirrors: Mirrors | null): MirrorStatus[
 /** Says why a mirror may lack records that its source has now, or returns ''. The text follows the log's name. */
 export function troubleOf({ descriptor }: LogReplica, task: MirrorTask | undefined): string {
   if (task?.loop.failure) {
-    const since = task.staleMs === null ? '' : ` and last had every record ${Math.ceil(task.staleMs / 1000)} s ago`;
+    const since =
+      task.staleMs === null ? '' : ` and last had every record ${Math.ceil(task.staleMs / 1000)} s ago`;
     return `was ${task.loop.failure.state}${since}`;
   }
   if (descriptor.settings.partitionCount !== undefined) return '';

@@ -208,7 +208,10 @@ test('a promotion warns of a mirror that is retrying, behind or without its sett
     'behind was behind by 2 records, so it may',
   );
   await site.untilState('retrying', 'retrying');
-  assert.match((await site.user.run('log promote retrying')).stderr, 'retrying was retrying and last had every record');
+  assert.match(
+    (await site.user.run('log promote retrying')).stderr,
+    'retrying was retrying and last had every record',
+  );
   assert.match(
     (await site.user.run('log promote removed')).stderr,
     'removed was not connected, so it may lack',
