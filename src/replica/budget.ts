@@ -3,7 +3,7 @@
 //
 // Invariant: the budget refuses records and nothing else, so a full log can always be read, passed and trimmed.
 import { RoomFor } from './context.ts';
-import { isArchive } from './modules/described-positions.ts';
+import { isArchive } from './modules/described-rules.ts';
 import { FORWARDS } from './modules/forwards/forwards.ts';
 import { SKIPPED_RANGES } from './modules/skipped-ranges.ts';
 import type { LogReplica } from './replica.ts';

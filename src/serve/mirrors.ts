@@ -1,7 +1,7 @@
 // Handles MIRROR_ROLE. A promotion needs neither the source nor the mirror's settings.
 import { findHead } from '../node/topics.ts';
 import { requireWritable } from '../replica/admission.ts';
-import { awaitsForwards } from '../replica/modules/described-positions.ts';
+import { awaitsForwards } from '../replica/modules/described-rules.ts';
 import { COPIED_POSITIONS, MIRROR, NO_PROGRESS, roleOf } from '../replica/modules/mirror.ts';
 import { MIRROR_HISTORY, spansOf } from '../replica/modules/mirror-history.ts';
 import type { ModuleStates } from '../replica/modules/states.ts';

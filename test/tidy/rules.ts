@@ -36,7 +36,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/key-streams/': ['features/key-streams/', 'features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'wire/'],
   'features/key-index/': ['features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/'],
   'features/schedules/core/': ['features/schedules/core/', 'replica/modules/schedules/schedule.ts', 'replica/records/unpack.ts', 'wire/'],
-  'features/mirrors/': ['features/mirrors/', 'features/forwards/', 'features/schedules/', 'features/groups/', 'features/compaction/', 'features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'wire/', 'text/'],
+  'features/mirrors/': ['features/mirrors/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'features/compaction/', 'features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'wire/', 'text/'],
   'features/cron/': ['features/cron/', 'serve/', 'node/', 'replica/', 'index/', 'wire/'],
   'features/forwards/': ['features/forwards/', 'features/dead-letters/', 'outbound/timeout.ts', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'features/bucket/': ['features/bucket/', 'node/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/', 'text/'],

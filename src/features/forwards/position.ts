@@ -3,7 +3,7 @@
 // Invariants: every record that the position passes is counted as sent, dead, lost or discarded. A dead
 // record also counts as lost if its dead letter is deleted while it is queued for resending. A change
 // carries the row that it was based on, and is dropped if another change came first.
-import { releaseForward } from '../../replica/modules/described-positions.ts';
+import { releaseForward } from '../../replica/modules/described-rules.ts';
 import { uncreated } from '../../replica/modules/described-readers.ts';
 import { ReaderKind } from '../../wire/operations/mirror-readers.ts';
 import { isDeepStrictEqual } from 'node:util';

@@ -32,6 +32,8 @@ export const describedReader = variants('kind', {
     isComplete: bool,
     /** The number of positions that other mirrors have at the source. */
     mirrorPositions: u32,
+    /** A FIFO queue of SQS depends on this setting, and producers that retry do too. */
+    idempotencyWindowMs: u32,
     /** The setting of the mirror that has stored the row. */
     copiesPositions: bool,
   }),

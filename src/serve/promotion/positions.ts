@@ -6,7 +6,7 @@ import {
   POSITION_KINDS,
   type PositionRow,
   replacesLocal,
-} from '../../replica/modules/described-positions.ts';
+} from '../../replica/modules/described-rules.ts';
 import { DESCRIBED_READERS, Outcome, settle } from '../../replica/modules/described-readers.ts';
 import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import { COPIED_POSITIONS } from '../../replica/modules/mirror.ts';

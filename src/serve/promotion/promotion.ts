@@ -1,5 +1,7 @@
 // The steps with which a promotion creates the readers that the mirror has described (replica/modules/described-readers.ts).
 import { requireWritable } from '../../replica/admission.ts';
+import { keyWindowOf, stageKeyWindow } from '../../replica/idempotency.ts';
+import { windowAfterPromotion } from '../../replica/modules/described-rules.ts';
 import { DESCRIBED_READERS, summaryOf } from '../../replica/modules/described-readers.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -19,8 +21,14 @@ export interface Promoted {
 /** Call it in the turn that stages the new role, and before that. Returns the warnings. */
 export function beginPromotion(replica: LogReplica): string[] {
   const { name: log, overlay, descriptor, state } = replica;
-  if (summaryOf(overlay.modules) !== undefined) createPositions(replica);
-  else if (overlay.isMirror && descriptor.settings.partitionCount === undefined) {
+  // A description that was being stored has rows, but no summary yet.
+  if (overlay.modules.has(DESCRIBED_READERS)) {
+    const windowMs = windowAfterPromotion(replica);
+    if (overlay.isMirror && windowMs !== keyWindowOf(replica)) stageKeyWindow(replica, windowMs);
+    createPositions(replica);
+  }
+  const isHead = descriptor.settings.partitionCount !== undefined;
+  if (overlay.isMirror && !isHead && summaryOf(overlay.modules) === undefined) {
     const lacking =
       state.positions.size > 0
         ? 'groups, crons and scheduled records, and perhaps positions'

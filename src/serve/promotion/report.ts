@@ -1,5 +1,5 @@
 // Tells the operator what a promotion has created, and what only the source has.
-import { POSITION_KINDS } from '../../replica/modules/described-positions.ts';
+import { POSITION_KINDS } from '../../replica/modules/described-rules.ts';
 import {
   DESCRIBED_READERS,
   type DescribedReaders,
@@ -10,6 +10,7 @@ import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import { MIRROR } from '../../replica/modules/mirror.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
+import { TASK_GROUP } from '../../wire/groups/task-format.ts';
 import { NONE } from '../../wire/limits.ts';
 import { type PromotionReport, ReaderKind } from '../../wire/operations/mirror-readers.ts';
 import { SOURCE_READERS } from '../../wire/operations/mirrors.ts';
@@ -22,7 +23,9 @@ const SENTENCES_MAX = 100;
 const OF_GROUPS =
   'The attempts, leases and retry delays of unfinished jobs are not copied, so each of those jobs starts again now. ' +
   'Idempotency keys are not copied either.';
-const OF_RESULTS = 'The results and completed steps of jobs are not copied.';
+const OF_RESULTS = 'The results of finished jobs are not copied.';
+const OF_TASKS =
+  'The jobs of a task queue get new job IDs. An unfinished task repeats its completed steps, with new idempotency keys.';
 const OF_QUEUES =
   'An SQS queue loses its receipt handles, receive counts and deduplication IDs, and a message can get another message ID.';
 
@@ -93,6 +96,7 @@ function lossesOfGroups({ name: log, modules }: LogReplica, table: DescribedRead
           `The group ${name} of ${log} repeats up to ${count(finishedJobs, 'finished or canceled job')}, because an earlier job was unfinished.`,
         OF_GROUPS,
         (modules.view(GROUPS).get(name)?.resultsMs ?? 0) > 0 && OF_RESULTS,
+        name === TASK_GROUP && OF_TASKS,
         name === QUEUE_GROUP && OF_QUEUES,
       ].filter((sentence) => sentence !== false),
     );

@@ -11,6 +11,7 @@ import {
   keyOf,
   Outcome,
   type ReaderId,
+  type ReaderOf,
 } from '../../../replica/modules/described-readers.ts';
 import { assert } from '../../../wire/assert.ts';
 import { Reader } from '../../../wire/bytes.ts';
@@ -20,6 +21,7 @@ import {
   type ReadersCursor,
   type ReadersResponse,
 } from '../../../wire/operations/mirror-readers.ts';
+import { hasSameSchedule } from '../../cron/runs.ts';
 import { ForwardError } from '../../forwards/retries.ts';
 import type { Copy } from '../copy.ts';
 import { localOffsetOf } from '../positions.ts';
@@ -122,25 +124,28 @@ export class Description {
 
   #translate(reader: DescribedReader): DescribedReader {
     const copy = this.#copy;
-    const { next, sourceBase, isTable } = copy.progress;
     const { position, copiesPositions } = this.#settings;
     if (reader.kind === ReaderKind.SUMMARY) {
       const mirrorPositions = Math.max(0, reader.mirrorPositions - Number(position !== null));
       return { ...reader, mirrorPositions, copiesPositions };
     }
-    if (reader.kind !== ReaderKind.CRON)
+    if (reader.kind === ReaderKind.CRON) return this.#translateCron(reader);
+    return { ...reader, offset: Math.max(copy.replica.overlay.logStart, localOffsetOf(copy, reader.offset)) };
+  }
+
+  #translateCron(cron: ReaderOf<typeof ReaderKind.CRON>): DescribedReader {
+    const copy = this.#copy;
+    const { next, sourceBase, isTable } = copy.progress;
+    const { lastOffset, lastDue, nextDue } = cron;
+    if (lastOffset < next)
       return {
-        ...reader,
-        offset: Math.max(copy.replica.overlay.logStart, localOffsetOf(copy, reader.offset)),
+        ...cron,
+        lastOffset: isTable || lastOffset < sourceBase ? NONE : localOffsetOf(copy, lastOffset),
       };
-    const { lastOffset, lastDue, nextDue } = reader;
-    // A run whose record has not arrived is still due here.
-    if (lastOffset >= next)
-      return { ...reader, lastOffset: NONE, nextDue: Math.max(0, Math.min(lastDue, nextDue)) };
-    return {
-      ...reader,
-      lastOffset: isTable || lastOffset < sourceBase ? NONE : localOffsetOf(copy, lastOffset),
-    };
+    // A run whose record has not arrived is still due here, and so are those since the stored row.
+    const stored = copy.describedReaders.get(ReaderKind.CRON, cron.name)?.reader;
+    const storedDue = stored !== undefined && hasSameSchedule(stored, cron) ? stored.nextDue : Infinity;
+    return { ...cron, lastOffset: NONE, nextDue: Math.max(0, Math.min(storedDue, lastDue, nextDue)) };
   }
 
   #put(reader: DescribedReader): void {

@@ -1,7 +1,7 @@
 // Keeps a mirror's description of its source's readers current, through a long poll beside the one for records.
 //
 // Invariant: a failure here never stops the copying of records.
-import { offsetOfSourceReaders, POSITION_KINDS } from '../../../replica/modules/described-positions.ts';
+import { offsetOfSourceReaders, POSITION_KINDS } from '../../../replica/modules/described-rules.ts';
 import { DESCRIBED_READERS, summaryOf } from '../../../replica/modules/described-readers.ts';
 import { lacksVersion } from '../../../serve/version.ts';
 import { exponentialDelayMs } from '../../../wire/backoff.ts';

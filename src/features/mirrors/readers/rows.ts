@@ -5,7 +5,9 @@ import {
   POSITION_KINDS,
   type PositionRow,
   replacesLocal,
-} from '../../../replica/modules/described-positions.ts';
+  windowAfterPromotion,
+} from '../../../replica/modules/described-rules.ts';
+import { keyWindowOf } from '../../../replica/idempotency.ts';
 import { isCompacted } from '../../../replica/modules/compaction/compaction.ts';
 import {
   DESCRIBED_READERS,
@@ -47,12 +49,15 @@ export function readersOf(replica: LogReplica): DescribedReader[] {
   return [...listed, summarize(replica, listed)];
 }
 
-function summarize({ state: { modules } }: LogReplica, readers: readonly DescribedReader[]): DescribedReader {
+function summarize(replica: LogReplica, readers: readonly DescribedReader[]): DescribedReader {
+  const { modules } = replica.state;
+  const isMirror = roleOf(modules) === MirrorRole.MIRROR;
   return {
     kind: ReaderKind.SUMMARY,
     name: '',
-    isComplete: roleOf(modules) !== MirrorRole.MIRROR || summaryOf(modules)?.isComplete === true,
+    isComplete: !isMirror || summaryOf(modules)?.isComplete === true,
     mirrorPositions: readers.filter(({ kind }) => kind === ReaderKind.MIRROR_POSITION).length,
+    idempotencyWindowMs: isMirror ? windowAfterPromotion(replica) : keyWindowOf(replica),
     copiesPositions: false,
   };
 }

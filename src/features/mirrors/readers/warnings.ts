@@ -1,5 +1,5 @@
 // The notes of a mirror's status about its source's readers. Each function returns '' if there is none.
-import { awaitsForwards } from '../../../replica/modules/described-positions.ts';
+import { awaitsForwards } from '../../../replica/modules/described-rules.ts';
 import { DESCRIBED_READERS, Outcome } from '../../../replica/modules/described-readers.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { listNames } from '../../../serve/topics/positions.ts';

@@ -1,4 +1,6 @@
-// The rules that relate a mirror's description (described-readers.ts) to its own positions.
+// The rules that relate a mirror's description (described-readers.ts) to its own positions and settings.
+import { KEY_WINDOW_MS_DEFAULT, KEY_WINDOW_MS_MAX, KEY_WINDOW_MS_MIN } from '../../wire/idempotency.ts';
+import { keyWindowOf } from '../idempotency.ts';
 import { NONE } from '../../wire/limits.ts';
 import { ReaderKind } from '../../wire/operations/mirror-readers.ts';
 import { SOURCE_READERS } from '../../wire/operations/mirrors.ts';
@@ -55,7 +57,8 @@ export function awaitsForwards(modules: ModuleStates): boolean {
 
 /** Call it once a promoted log has this forward. The last of its source's forwards deletes SOURCE_READERS. */
 export function releaseForward(replica: LogReplica, name: string): void {
-  const { modules, writes } = replica;
+  const { modules, writes, condition } = replica;
+  if (condition.writes !== 0) return;
   const row = uncreated(replica, ReaderKind.FORWARD, name);
   if (row?.outcome !== Outcome.AWAITED) return;
   const forwards = modules.view(DESCRIBED_READERS).list(ReaderKind.FORWARD);
@@ -65,6 +68,14 @@ export function releaseForward(replica: LogReplica, name: string): void {
     modules.stage(COPIED_POSITIONS, { name: SOURCE_READERS, isCopied: 0 });
   }
   settle(replica, row, Outcome.KEPT);
+}
+
+/** A mirror takes its source's idempotency window at the promotion, unless it has one of its own. */
+export function windowAfterPromotion(replica: LogReplica): number {
+  const own = keyWindowOf(replica);
+  const described = summaryOf(replica.state.modules)?.idempotencyWindowMs ?? own;
+  const isValid = described >= KEY_WINDOW_MS_MIN && described <= KEY_WINDOW_MS_MAX;
+  return own === KEY_WINDOW_MS_DEFAULT && isValid ? described : own;
 }
 
 /** Whether only the description reads the log, and the mirror has no `copyPositions`. Such a log keeps what it can. */
