@@ -102,4 +102,27 @@ export const mirrorBugs: readonly Patch[] = [
     find: "'offset' in reader) lowest",
     replace: "'offset' in reader && !MUT('standby-drops-jobs')) lowest",
   },
+  {
+    file: 'src/features/groups/create.ts',
+    find: 'return described?.reader.offset ??',
+    replace: "return (MUT('promotion-restarts-groups') ? undefined : described?.reader.offset) ??",
+  },
+  {
+    file: 'src/serve/promotion/positions.ts',
+    find: 'if (name === SOURCE_READERS) return',
+    replace: "if (name === SOURCE_READERS || MUT('promotion-omits-positions')) return",
+  },
+  {
+    file: 'src/features/mirrors/readers/description.ts',
+    find: 'localOffsetOf(copy, reader.offset)',
+    replace: `MUT('described-offset-untranslated')
+      ? Math.min(reader.offset, copy.replica.overlay.nextOffset)
+      : localOffsetOf(copy, reader.offset)`,
+  },
+  {
+    file: 'src/features/cron/requests.ts',
+    find: 'checkRecord(row.record);',
+    replace: `checkRecord(row.record);
+      if (MUT('promoted-cron-forgets-due-run')) Object.assign(row, runs.planFrom(timetableOf(row), call.nowMs()));`,
+  },
 ];

@@ -6,4 +6,8 @@ export const TAKEOVER_MUTANTS: readonly (readonly [name: string, what: string])[
   ['takeover-extra-not-reported', 'the records that a new source lacks are not reported'],
   ['takeover-forgets-earlier-source', "a mirror does not pass on its source's spans"],
   ['standby-drops-jobs', "a drop-read standby ignores its source's groups"],
+  ['promotion-restarts-groups', "a promotion creates each group at the log's start"],
+  ['promotion-omits-positions', 'a promotion creates no position'],
+  ['described-offset-untranslated', "a described reader keeps the source's offset"],
+  ['promoted-cron-forgets-due-run', 'a promotion plans a cron from the current time'],
 ];

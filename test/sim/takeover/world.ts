@@ -7,6 +7,7 @@ import { invoke } from '../mirrors/requests.ts';
 import type { WorldResult } from '../world.ts';
 import { checkCommands, checkSales } from './checks.ts';
 import { JOBS, Jobs } from './jobs.ts';
+import { Readers, TASKS, TICKS } from './readers.ts';
 import { valuesOf, Writer } from './records.ts';
 import { SALES, Site } from './site.ts';
 
@@ -14,6 +15,8 @@ const COMMANDS = 'commands';
 const PHASE_SECONDS = 10;
 const STANDBY = { followsReplaced: false, position: null, copiesPositions: true };
 const STANDBY_LOGS = [COMMANDS, HUB_LOG].map((log) => ({ log, ...STANDBY }));
+/** These mirrors have no option. */
+const READER_LOGS = [TASKS, TICKS].map((log) => ({ log, ...STANDBY, copiesPositions: false }));
 const SHOP_LOGS = [{ log: COMMANDS, followsReplaced: true, position: null, copiesPositions: false }];
 
 export class TakeoverWorld {
@@ -26,6 +29,7 @@ export class TakeoverWorld {
   readonly #shops: readonly Site[];
   readonly #sellers: readonly Writer[];
   readonly #jobs: Jobs;
+  readonly #readers: Readers;
   readonly #trims: boolean;
   #isRunning = false;
   #lostByStandbys = 0;
@@ -36,11 +40,16 @@ export class TakeoverWorld {
     this.scheduler = stage.scheduler;
     this.#hub = new Site(stage, 'hub', 1, []);
     const queue = { ...STANDBY, log: JOBS, position: 'standby' };
-    this.#second = new Site(stage, 'second', stage.prng.pick([1, 1, 3]), [...STANDBY_LOGS, queue]);
-    this.#newHub = new Site(stage, 'new-hub', 1, STANDBY_LOGS);
+    this.#second = new Site(stage, 'second', stage.prng.pick([1, 1, 3]), [
+      ...STANDBY_LOGS,
+      ...READER_LOGS,
+      queue,
+    ]);
+    this.#newHub = new Site(stage, 'new-hub', 1, [...STANDBY_LOGS, ...READER_LOGS]);
     this.#shops = [1, 2, 3, 4].map((n) => new Site(stage, `shop${n}`, 1, SHOP_LOGS, true));
     this.#sellers = this.#shops.map((shop) => new Writer(shop, SALES));
     this.#jobs = new Jobs(stage, this.#hub);
+    this.#readers = new Readers(stage, this.#hub);
     this.#trims = stage.prng.chance(0.4);
   }
 
@@ -56,7 +65,8 @@ export class TakeoverWorld {
     const owedFrom = first.values.length;
     for (const site of [hub, second, ...this.#shops]) site.installation.beginFaults();
     const cuts = [second, ...this.#shops].map((site) => this.#later(() => (site.isCut = true)));
-    await this.#phase(first, [...cuts, () => this.#repeat(300, () => this.#jobs.step())]);
+    const read = (): Promise<void> => this.#repeat(500, () => this.#readers.step());
+    await this.#phase(first, [...cuts, read, () => this.#repeat(300, () => this.#jobs.step())]);
 
     // Some shops reach the second site before its promotion.
     const moves = shops.map((shop) => this.#later(() => shop.pointAt(second), 3)());
@@ -65,10 +75,7 @@ export class TakeoverWorld {
     newHub.installation.start();
     newHub.installation.beginFaults();
     const middle = new Writer(second, COMMANDS, takenOver - owedFrom - this.#lostByStandbys);
-    await this.#phase(
-      middle,
-      shops.map((shop) => this.#later(() => shop.pointAt(newHub))),
-    );
+    await this.#phase(middle, [read, ...shops.map((shop) => this.#later(() => shop.pointAt(newHub)))]);
 
     for (const site of [hub, second, newHub, ...this.#shops]) site.installation.heal();
     const end = await stage.finish(this.#goBack(middle), () => 'the new hub did not take over');
@@ -87,7 +94,12 @@ export class TakeoverWorld {
   async #setUp(commands: Writer): Promise<void> {
     const hub = this.#hub;
     hub.installation.start();
-    await Promise.all([hub.app.create(COMMANDS), hub.app.create(HUB_LOG), this.#jobs.create()]);
+    await Promise.all([
+      hub.app.create(COMMANDS),
+      hub.app.create(HUB_LOG),
+      this.#jobs.create(),
+      this.#readers.create(),
+    ]);
     await commands.append(this.#stage.prng.between(1, 9));
     await commands.trim();
     for (const site of [this.#second, ...this.#shops]) {
@@ -95,7 +107,7 @@ export class TakeoverWorld {
       site.installation.start();
     }
     for (const site of [this.#second, ...this.#shops]) await this.#untilAt(site, COMMANDS, commands.end);
-    for (const log of [HUB_LOG, JOBS]) await this.#untilAt(this.#second, log, 0);
+    for (const log of [HUB_LOG, JOBS, TASKS, TICKS]) await this.#untilAt(this.#second, log, 0);
     await Promise.all(this.#sellers.map((seller) => seller.append(1)));
     for (const shop of this.#shops) await this.#until(() => shop.forward()?.sent === 1);
     for (const shop of this.#shops) void shop.watchStaleness(COMMANDS);
@@ -121,9 +133,9 @@ export class TakeoverWorld {
     const second = this.#second;
     await this.#stage.sleep(this.#stage.prng.between(0, 3000));
     const [commands, , jobs] = await Promise.all(
-      [COMMANDS, HUB_LOG, JOBS].map((log) => promote(second, log)),
+      [COMMANDS, HUB_LOG, JOBS, TASKS, TICKS].map((log) => promote(second, log)),
     );
-    await Promise.all([this.#jobs.takeOver(second, jobs!), ...moves]);
+    await Promise.all([this.#jobs.takeOver(second, jobs!), this.#readers.moveTo(second, false), ...moves]);
     await this.#countLosses(second);
     return commands!;
   }
@@ -134,7 +146,11 @@ export class TakeoverWorld {
     await stage.sleep(5000);
     await this.#untilAt(newHub, HUB_LOG, (await valuesOf(stage, this.#second, HUB_LOG)).length);
     await this.#untilAt(newHub, COMMANDS, commands.end);
-    for (const log of [COMMANDS, HUB_LOG]) await promote(newHub, log);
+    await this.#untilAt(newHub, TASKS, this.#readers.end);
+    await this.#untilAt(newHub, TICKS, 0);
+    await stage.sleep(5000);
+    for (const log of [COMMANDS, HUB_LOG, TASKS, TICKS]) await promote(newHub, log);
+    await this.#readers.moveTo(newHub, true);
     await this.#countLosses(newHub);
     return (await invoke(newHub.app, MIRROR_ROLE, { log: COMMANDS, promotes: 0 })).lineage!.end;
   }
