@@ -70,12 +70,12 @@ test('a member that has not committed has the records from its first Fetch on', 
 });
 
 for (const how of ['fill', 'grow'] as const) {
-  test(`a stopped Kafka group has all partitions, and another reader only its own (${how})`, async () => {
+  test(`a stopped reader has all partitions, but only a Kafka group has them in metrics and JSON lines (${how})`, async () => {
     await user[how](how, 3);
     await fill(`${how}.p2`, 9);
     assert.is(await commit(await connectTo(server), nonMember('kafka'), how, 0), 0);
     await user.lines(`position put ${how}.p1 native 0`);
-    assert.equal(await backlogs(how), ['kafka 1+11', 'native 1+0']);
+    assert.equal(await backlogs(how), ['kafka 1+11', 'native 1+11']);
     assert.equal(await samples(how), [
       `${how}.p1 kafka stopped log_start 1`,
       `${how}.p2 kafka stopped log_start 10`,
