@@ -125,4 +125,24 @@ export const mirrorBugs: readonly Patch[] = [
     replace: `checkRecord(row.record);
       if (MUT('promoted-cron-forgets-due-run')) Object.assign(row, runs.planFrom(timetableOf(row), call.nowMs()));`,
   },
+  {
+    file: 'src/features/mirrors/schedule-copy.ts',
+    find: 'await this.#session.reach(goal.targetEnd);',
+    replace: "if (!MUT('schedule-cursor-ahead')) await this.#session.reach(goal.targetEnd);",
+  },
+  {
+    file: 'src/features/mirrors/schedule-copy.ts',
+    find: 'this.#storeCursor(this.#series, goal.entered)',
+    replace: "this.#storeCursor(this.#series, MUT('schedule-cursor-not-stored') ? NO_CURSOR : goal.entered)",
+  },
+  {
+    file: 'src/features/schedules/copy/store.ts',
+    find: 'Math.min(border, replica.committedEnd)',
+    replace: "Math.min(MUT('schedule-copy-trimmed-to-end') ? Infinity : border, replica.committedEnd)",
+  },
+  {
+    file: 'src/features/mirrors/standby.ts',
+    find: 'await schedule.refresh();',
+    replace: "if (!MUT('wait-omits-schedule')) await schedule.refresh();",
+  },
 ];

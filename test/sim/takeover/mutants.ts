@@ -10,4 +10,8 @@ export const TAKEOVER_MUTANTS: readonly (readonly [name: string, what: string])[
   ['promotion-omits-positions', 'a promotion creates no position'],
   ['described-offset-untranslated', "a described reader keeps the source's offset"],
   ['promoted-cron-forgets-due-run', 'a promotion plans a cron from the current time'],
+  ['schedule-cursor-ahead', 'a mirror stores the delivery cursor before it has the delivered records'],
+  ['schedule-cursor-not-stored', 'a mirror does not store the delivery cursor'],
+  ['schedule-copy-trimmed-to-end', 'the copy of a schedule log is trimmed beyond the start of its source'],
+  ['wait-omits-schedule', 'a wait does not cover the scheduled records'],
 ];

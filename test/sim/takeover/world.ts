@@ -9,6 +9,7 @@ import { checkCommands, checkSales } from './checks.ts';
 import { JOBS, Jobs } from './jobs.ts';
 import { Readers, TASKS, TICKS } from './readers.ts';
 import { valuesOf, Writer } from './records.ts';
+import { REMINDERS, Reminders } from './reminders.ts';
 import { SALES, Site } from './site.ts';
 
 const COMMANDS = 'commands';
@@ -16,7 +17,7 @@ const PHASE_SECONDS = 10;
 const STANDBY = { followsReplaced: false, position: null, copiesPositions: true };
 const STANDBY_LOGS = [COMMANDS, HUB_LOG].map((log) => ({ log, ...STANDBY }));
 /** These mirrors have no option. */
-const READER_LOGS = [TASKS, TICKS].map((log) => ({ log, ...STANDBY, copiesPositions: false }));
+const READER_LOGS = [TASKS, TICKS, REMINDERS].map((log) => ({ log, ...STANDBY, copiesPositions: false }));
 const SHOP_LOGS = [{ log: COMMANDS, followsReplaced: true, position: null, copiesPositions: false }];
 
 export class TakeoverWorld {
@@ -30,6 +31,7 @@ export class TakeoverWorld {
   readonly #sellers: readonly Writer[];
   readonly #jobs: Jobs;
   readonly #readers: Readers;
+  readonly #reminders: Reminders;
   readonly #trims: boolean;
   #isRunning = false;
   #lostByStandbys = 0;
@@ -50,6 +52,7 @@ export class TakeoverWorld {
     this.#sellers = this.#shops.map((shop) => new Writer(shop, SALES));
     this.#jobs = new Jobs(stage, this.#hub);
     this.#readers = new Readers(stage, this.#hub);
+    this.#reminders = new Reminders(stage, this.#hub);
     this.#trims = stage.prng.chance(0.4);
   }
 
@@ -66,7 +69,12 @@ export class TakeoverWorld {
     for (const site of [hub, second, ...this.#shops]) site.installation.beginFaults();
     const cuts = [second, ...this.#shops].map((site) => this.#later(() => (site.isCut = true)));
     const read = (): Promise<void> => this.#repeat(500, () => this.#readers.step());
-    await this.#phase(first, [...cuts, read, () => this.#repeat(300, () => this.#jobs.step())]);
+    await this.#phase(first, [
+      ...cuts,
+      read,
+      () => this.#remind(second),
+      () => this.#repeat(300, () => this.#jobs.step()),
+    ]);
 
     // Some shops reach the second site before its promotion.
     const moves = shops.map((shop) => this.#later(() => shop.pointAt(second), 3)());
@@ -75,7 +83,11 @@ export class TakeoverWorld {
     newHub.installation.start();
     newHub.installation.beginFaults();
     const middle = new Writer(second, COMMANDS, takenOver - owedFrom - this.#lostByStandbys);
-    await this.#phase(middle, [read, ...shops.map((shop) => this.#later(() => shop.pointAt(newHub)))]);
+    await this.#phase(middle, [
+      read,
+      () => this.#remind(newHub),
+      ...shops.map((shop) => this.#later(() => shop.pointAt(newHub))),
+    ]);
 
     for (const site of [hub, second, newHub, ...this.#shops]) site.installation.heal();
     const end = await stage.finish(this.#goBack(middle), () => 'the new hub did not take over');
@@ -99,6 +111,7 @@ export class TakeoverWorld {
       hub.app.create(HUB_LOG),
       this.#jobs.create(),
       this.#readers.create(),
+      this.#reminders.create(),
     ]);
     await commands.append(this.#stage.prng.between(1, 9));
     await commands.trim();
@@ -107,7 +120,7 @@ export class TakeoverWorld {
       site.installation.start();
     }
     for (const site of [this.#second, ...this.#shops]) await this.#untilAt(site, COMMANDS, commands.end);
-    for (const log of [HUB_LOG, JOBS, TASKS, TICKS]) await this.#untilAt(this.#second, log, 0);
+    for (const log of [HUB_LOG, JOBS, TASKS, TICKS, REMINDERS]) await this.#untilAt(this.#second, log, 0);
     await Promise.all(this.#sellers.map((seller) => seller.append(1)));
     for (const shop of this.#shops) await this.#until(() => shop.forward()?.sent === 1);
     for (const shop of this.#shops) void shop.watchStaleness(COMMANDS);
@@ -128,14 +141,25 @@ export class TakeoverWorld {
     await stage.finish(all, () => 'the clients did not finish');
   }
 
+  /** Schedules records, and lets the standby confirm them now and then. */
+  #remind(standby: Site): Promise<unknown> {
+    const wait = async (): Promise<void> => void (await this.#reminders.wait(standby));
+    return Promise.all([this.#repeat(400, () => this.#reminders.step()), this.#repeat(2000, wait)]);
+  }
+
   /** Resolves with the hub's offset up to which the second site has read the commands. */
   async #takeOver(moves: readonly Promise<unknown>[]): Promise<number> {
     const second = this.#second;
     await this.#stage.sleep(this.#stage.prng.between(0, 3000));
     const [commands, , jobs] = await Promise.all(
-      [COMMANDS, HUB_LOG, JOBS, TASKS, TICKS].map((log) => promote(second, log)),
+      [COMMANDS, HUB_LOG, JOBS, TASKS, TICKS, REMINDERS].map((log) => promote(second, log)),
     );
-    await Promise.all([this.#jobs.takeOver(second, jobs!), this.#readers.moveTo(second, false), ...moves]);
+    await Promise.all([
+      this.#jobs.takeOver(second, jobs!),
+      this.#readers.moveTo(second, false),
+      this.#reminders.moveTo(second, false),
+      ...moves,
+    ]);
     await this.#countLosses(second);
     return commands!;
   }
@@ -149,8 +173,10 @@ export class TakeoverWorld {
     await this.#untilAt(newHub, TASKS, this.#readers.end);
     await this.#untilAt(newHub, TICKS, 0);
     await stage.sleep(5000);
-    for (const log of [COMMANDS, HUB_LOG, TASKS, TICKS]) await promote(newHub, log);
+    while (!(await this.#reminders.wait(newHub))) await stage.sleep(100);
+    for (const log of [COMMANDS, HUB_LOG, TASKS, TICKS, REMINDERS]) await promote(newHub, log);
     await this.#readers.moveTo(newHub, true);
+    await this.#reminders.moveTo(newHub, true);
     await this.#countLosses(newHub);
     return (await invoke(newHub.app, MIRROR_ROLE, { log: COMMANDS, promotes: 0 })).lineage!.end;
   }
