@@ -157,8 +157,8 @@ const OPS = {
   /** Private: a mirror or a node sets a soft position (operations/soft-positions.ts). */
   SOFT_POSITION: { code: 0x0a, kind: REQUEST, feature: 0, route: 'leader-state', effect: 'change' },
   /** Private: a mirror copies its source's scheduled records (features/schedules/copy/operations.ts). */
-  READ_SCHEDULE: { code: 0x06, kind: REQUEST, feature: 0, route: 'leader-state', effect: 'none' },
-  COPY_SCHEDULE_LOG: { code: 0x07, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'change' },
+  READ_SCHEDULE: { code: 0x07, kind: REQUEST, feature: 0, route: 'leader-state', effect: 'none' },
+  COPY_SCHEDULE_LOG: { code: 0x06, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'change' },
   /** Private: `sidelog log unfence`. */
   UNFENCE: { code: 0x0b, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },
   /** Private: `sidelog cluster recover`. */
