@@ -30,9 +30,9 @@ test('wrong usage exits 2 with one line, before anything is connected', async ()
   const wrong: [string[], string][] = [
     [['bogus'], 'there is no command "bogus"; see: sidelog help --all'],
     [['consme', 'a'], 'there is no command "consme"; did you mean sidelog consume?'],
-    [['log', 'crate', 'a'], 'log needs one of: create, list, describe, alter, buffer, delete, undelete, unfence, promote, trim; did you mean sidelog log create?'],
+    [['log', 'crate', 'a'], 'log needs one of: create, list, describe, alter, buffer, delete, undelete, unfence, wait, promote, trim; did you mean sidelog log create?'],
     [['log', 'alter', 'a', '--retan-time', '7d'], "Unknown option '--retan-time'; did you mean --retain-time?"],
-    [['log'], 'log needs one of: create, list, describe, alter, buffer, delete, undelete, unfence, promote, trim'],
+    [['log'], 'log needs one of: create, list, describe, alter, buffer, delete, undelete, unfence, wait, promote, trim'],
     [['produce'], 'something is missing; usage: sidelog produce LOG [VALUE] [OPTIONS]'],
     [['produce', 'a', 'b', 'c'], '"c" is one too many; usage: sidelog produce LOG [VALUE] [OPTIONS]'],
     [['produce', 'a', '--nope'], "Unknown option '--nope'; see: sidelog produce --help"],

@@ -12,7 +12,8 @@ import { partitionName } from '../../wire/partitions.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import { ForwardError } from '../forwards/retries.ts';
 import type { Copy } from './copy.ts';
-import { limitsOf, raiseLimits } from './limits.ts';
+import { limitsOf } from './limits.ts';
+import { raiseLimits } from './raise-limits.ts';
 import type { SourceLog, SourceSettings } from './source.ts';
 import type { Mirror } from './task.ts';
 

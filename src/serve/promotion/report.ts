@@ -14,7 +14,7 @@ import { TASK_GROUP } from '../../wire/groups/task-format.ts';
 import { NONE } from '../../wire/limits.ts';
 import { type PromotionReport, ReaderKind } from '../../wire/operations/mirror-readers.ts';
 import { SOURCE_READERS } from '../../wire/operations/mirrors.ts';
-import { listNames } from '../topics/positions.ts';
+import { listNames } from '../list-names.ts';
 
 /** These limits keep the response of a large topic within a frame. */
 const CREATED_MAX = 1_000;

@@ -18,9 +18,6 @@ import type { Logs } from '../../wire/session/logs.ts';
 import { runAll } from './logs.ts';
 import { refOf } from './settings.ts';
 
-/** The number of names that a warning lists. */
-const NAMES_SHOWN_MAX = 10;
-
 export interface TopicPositions {
   readonly copied: readonly string[];
   readonly soft: ReadonlyMap<string, SoftReader>;
@@ -115,9 +112,4 @@ export function addSoftPositions(logs: Logs, partition: LogFacts, { soft }: Topi
   return runAll([...soft], ([name, reader]) =>
     logs.invoke(SOFT_POSITION, { ...refOf(partition), name, reader, action: SoftAction.HOLD, offset: 0 }),
   );
-}
-
-export function listNames(names: readonly string[]): string {
-  const hiddenCount = names.length - NAMES_SHOWN_MAX;
-  return names.slice(0, NAMES_SHOWN_MAX).join(', ') + (hiddenCount > 0 ? ` and ${hiddenCount} more` : '');
 }

@@ -2,7 +2,7 @@
 import { awaitsForwards } from '../../../replica/modules/described-rules.ts';
 import { DESCRIBED_READERS, Outcome } from '../../../replica/modules/described-readers.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
-import { listNames } from '../../../serve/topics/positions.ts';
+import { listNames } from '../../../serve/list-names.ts';
 import { ReaderKind } from '../../../wire/operations/mirror-readers.ts';
 import { SOURCE_READERS } from '../../../wire/operations/mirrors.ts';
 import type { MirrorTask } from '../task.ts';
