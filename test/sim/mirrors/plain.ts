@@ -65,8 +65,11 @@ export class PlainLog {
     if (shared === null) return;
     if (this.#ownPosition === null) await this.#put(this.#gateway, 'shared', shared);
     this.#ownPosition ??= shared;
+    // A promotion takes the source's value if that is ahead, and has changed later.
+    const isTakenOver = this.mayBePromoted && shared > this.#ownPosition;
+    if (isTakenOver) this.#copies.push([shared, this.#readTo]);
     demand(
-      shared === this.#ownPosition,
+      shared === this.#ownPosition || isTakenOver,
       'positions',
       () => `a copy replaced a local position with ${shared}`,
     );

@@ -122,7 +122,7 @@ export class MirrorWorld {
     }));
     for (const link of this.#engines.get(node)?.links ?? []) link.close();
     node.features!.limits = LIMITS;
-    const mirrors = new Mirrors(node.service!, node.features!.compaction, settings);
+    const mirrors = new Mirrors(node.service!, node.features!, settings);
     this.#engines.set(node, { mirrors, links: settings.map(({ upstream }) => upstream) });
   }
 

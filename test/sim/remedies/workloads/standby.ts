@@ -6,7 +6,7 @@ import { NONE } from '../../../../src/wire/limits.ts';
 import { LIST_CRONS, SET_CRON } from '../../../../src/wire/operations/cron.ts';
 import { DEFINE_GROUP, INSPECT_GROUPS } from '../../../../src/wire/operations/groups.ts';
 import { ReaderKind } from '../../../../src/wire/operations/mirror-readers.ts';
-import { MIRROR_ROLE } from '../../../../src/wire/operations/mirrors.ts';
+import { MIRROR_ROLE, MirrorRole } from '../../../../src/wire/operations/mirrors.ts';
 import { SOFT_POSITION, SoftAction, SoftReader } from '../../../../src/wire/operations/soft-positions.ts';
 import { From } from '../../../../src/wire/ops.ts';
 import { cronRequest } from '../../../features/cron/requests.ts';
@@ -57,6 +57,9 @@ export class StandbyWorkload implements Workload {
   }
 
   async resume({ site, client, facts }: Branch): Promise<void> {
+    // A log that has lost every entry is no longer a mirror, and its status advises the operator to delete it.
+    const { role } = await client.invoke(MIRROR_ROLE, { log, promotes: 0 });
+    if (role === MirrorRole.NONE) await client.call((logs) => logs.delete({ log }));
     const offset = await append(site.hub, log, { value: '<unread>' });
     await describePosition(site, 'last', offset);
     await site.until('the mirror copies the last record', async () =>
