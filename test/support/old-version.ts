@@ -4,7 +4,10 @@ import { keepIdentity, readIdentity } from '../../src/node/identity.ts';
 import { serve } from './sidecar.ts';
 
 /** Returns an unused data directory of `program`, as if an earlier release with this version had created it. */
-export async function dataDirAtVersion(program: string[], activeVersion: number): Promise<string> {
+export async function dataDirAtVersion(
+  program: string[] | undefined,
+  activeVersion: number,
+): Promise<string> {
   const server = await serve({ program });
   await server.end();
   const disk = new NodeDisk(server.dataDir, 'heap');

@@ -24,6 +24,7 @@ import * as schedules from '../../src/wire/schedules/schedules.ts';
 import { SOFT_POSITION } from '../../src/wire/operations/soft-positions.ts';
 import { SenderAction, sendersRequest } from '../../src/wire/forwards/senders.ts';
 import { encode, records } from '../replica/support.ts';
+import { NO_PLACE, READ_SCHEDULE } from '../../src/features/schedules/copy/operations.ts';
 import { DESCRIBE_READERS } from '../../src/wire/operations/mirror-readers.ts';
 import { MIRROR_ROLE } from '../../src/wire/operations/mirrors.ts';
 
@@ -129,7 +130,10 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   DELETE_CRON: ask('admin', cron.namedCronRequest, { name: 'c' }),
   DELETE_GROUP: ask('admin', groups.deleteGroupRequest, { group }),
   MIRROR_ROLE: ask('admin', MIRROR_ROLE.request, { promotes: 1 }),
-  DESCRIBE_READERS: ask('read', DESCRIBE_READERS.request, { feed: 0, version: 0, waitMs: 0, isLinearizable: false, withMirrorPositions: false }),
+  DESCRIBE_READERS: ask('read', DESCRIBE_READERS.request, {
+    feed: 0, version: 0, limitsStamp: 0, scheduleStamp: 0, waitMs: 0, isLinearizable: false, withMirrorPositions: false,
+  }),
+  READ_SCHEDULE: ask('read', READ_SCHEDULE.request, { place: NO_PLACE, maxBytes: 1 }),
   SOFT_POSITION: ask('consume', SOFT_POSITION.request, { name: 'p', reader: 0, action: 0, offset: 0 }),
   UNFENCE: ask('admin', deleteLogRequest, {}),
   RECOVER_LOG: ask('admin', recoverLogRequest, {}),

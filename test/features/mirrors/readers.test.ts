@@ -5,7 +5,8 @@ import * as assert from 'uvu/assert';
 import { Queue } from '../../../src/client/client.ts';
 import { inGroup, redriveTo, Sqs, Queue as SqsQueue } from '../../http/sqs/support.ts';
 import { type ClusterNode, TestCluster } from '../../support/cluster.ts';
-import { endAll, until } from '../../support/sidecar.ts';
+import { dataDirAtVersion } from '../../support/old-version.ts';
+import { endAll, freeAddress, until } from '../../support/sidecar.ts';
 import { positionsAt, promote, readersAt, startStandby, untilReaders, work } from './promotion-support.ts';
 import { mirrorFlags, Site } from './support.ts';
 
@@ -130,6 +131,24 @@ test("a standby that lacks records stores no reader beyond them, and repeats a c
   await promote(site, 'default');
   await until(async () => (await site.values('default')).at(-1) === 'run');
   assert.equal(await work(site, 'default', 'ship'), ['run']);
+});
+
+test('a running mirror gets its description once both servers are at active version 10', async () => {
+  const startAtVersion9 = async (args: string[]): Promise<Site> => {
+    const site = new Site(await freeAddress(), { args });
+    site.dataDir = await dataDirAtVersion(undefined, 9);
+    await site.start();
+    return site;
+  };
+  const hub = await startAtVersion9([]);
+  await hub.user.lines('group create default ship');
+  const site = await startAtVersion9(mirrorFlags(hub.address, 'default'));
+  await site.untilState('default', 'following');
+  await site.user.lines('upgrade finalize --yes');
+  await until(async () => (await notesOf(site)).includes('the source does not describe its readers'));
+  await hub.user.lines('upgrade finalize --yes');
+  await untilReaders(site, 'default', { ship: 0 });
+  assert.is(await notesOf(site), '');
 });
 
 test('a description of several pages follows deletions, also those during a restart', async () => {

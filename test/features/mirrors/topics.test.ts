@@ -130,7 +130,7 @@ test('a topic follows the growth of a restored source, but no setting of a recre
   await hub.user.lines('log create orders --partitions 4 --compact --retain-time 1h');
   await gateway.restart();
   await gateway.untilState('orders', 'retrying', /partition 0 does not follow/);
-  await gateway.untilState('orders.p0', 'held', /promote or delete orders$/);
+  await gateway.untilState('orders.p0', 'held', /"sidelog log promote orders"/);
   assert.equal(await gateway.user.contents('orders'), ['0', '1', '']);
   assert.not.ok((await gateway.ask((client) => client.logs.settings('orders'))).compact);
 });
