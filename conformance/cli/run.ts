@@ -1,5 +1,5 @@
 // `run`: the suite against a target. TAP goes to stdout as the cases end, reports to files.
-import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { execute } from '../engine/execute.ts';
 import type { Level } from '../engine/case.ts';
 import { PROFILES, matches } from '../engine/case.ts';
@@ -10,8 +10,9 @@ import { htmlReport } from '../report/html.ts';
 import { jsonReport } from '../report/json.ts';
 import { junitReport } from '../report/junit.ts';
 import { Tap } from '../report/tap.ts';
-import { UsageError, parseArgs, write } from './args.ts';
+import { UsageError, parseArgs } from './args.ts';
 import type { Args } from './args.ts';
+import { patterns, reportFile } from './shared-options.ts';
 
 const VALUED = [
   'target', 'spec', 'profile', 'level', 'case', 'skip', 'known-failing', 'known-flaky', 'report', 'seed', 'timeout-scale', 'rerun', 'jobs',
@@ -29,8 +30,6 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
   for (const name of ['case', 'skip', 'known-failing', 'known-flaky']) for (const pattern of patterns(args.list(name))) known(name, pattern);
   const target = loadTarget(where);
   const reports = args.list('report').map(reportFile);
-  // Now and not when the run is over: nobody wants to lose a report for a folder that is not there.
-  for (const { file } of reports) write(() => closeSync(openSync(file, 'a')));
   const seed = args.whole('seed', Date.now() % 0x1_0000_0000, 0, 0xffff_ffff);
   const scale = args.number('timeout-scale', 1);
   if (scale === 0) throw new UsageError('--timeout-scale wants a number above 0');
@@ -56,7 +55,7 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
   });
   tap.end();
   tap.comment(conclusion(report));
-  for (const { file, render } of reports) writeFileSync(file, render(report));
+  for (const { file, format } of reports) writeFileSync(file, FORMATS[format]!(report));
   return report.exitCode;
 }
 
@@ -91,25 +90,4 @@ function known(option: string, pattern: string): void {
   if (!cases().some((it) => matches(pattern, it.id) || (it.was !== undefined && matches(pattern, it.was)))) {
     throw new UsageError(`--${option} ${pattern}: no case is called so; see: list`);
   }
-}
-
-/** `@file` is a list, one pattern a line, `#` begins a comment. */
-function patterns(words: readonly string[]): string[] {
-  return words.flatMap((word) => {
-    if (!word.startsWith('@')) return [word];
-    let lines: string[];
-    try {
-      lines = readFileSync(word.slice(1), 'utf8').split('\n');
-    } catch (error) {
-      throw new UsageError((error as Error).message);
-    }
-    return lines.map((line) => line.replace(/#.*/, '').trim()).filter((line) => line !== '');
-  });
-}
-
-function reportFile(word: string): { file: string; render: (report: Report) => string } {
-  const [format, file] = word.split('=') as [string, string | undefined];
-  const render = FORMATS[format];
-  if (render === undefined || !file) throw new UsageError(`--report ${word}: must be json=FILE, junit=FILE or html=FILE`);
-  return { file, render };
 }

@@ -51,10 +51,14 @@ export class Adapter {
   readonly #journal: Journal;
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #ended: Promise<unknown>;
+  readonly #prefix: string;
   #lastN = 0;
+  #isEnding = false;
 
-  constructor({ command, env }: Program, journal: Journal) {
+  /** `prefix` marks the journal entries of this process, if a case has several. */
+  constructor({ command, env }: Program, journal: Journal, prefix = '') {
     this.#journal = journal;
+    this.#prefix = prefix;
     // In a process group of its own, so that the child of a wrapper such as `go run` ends with it.
     const child = spawn(command[0]!, command.slice(1), { env: { ...process.env, ...env }, detached: true });
     this.#child = child;
@@ -62,12 +66,13 @@ export class Adapter {
       onExit(() => this.#kill()),
     );
     child.once('error', ({ message }) => journal.fail(new HarnessError(`it cannot be run: ${message}`)));
-    child.once('close', (code, signal) =>
-      journal.fail(new Failure('the adapter has ended', 'that it runs on', `exit ${code ?? signal}`)),
-    );
+    child.once('close', (code, signal) => {
+      if (this.#isEnding) return;
+      journal.fail(new Failure('the adapter has ended', 'that it runs on', `exit ${code ?? signal}`));
+    });
     child.stdin.on('error', () => undefined); // its exit says more
     createInterface({ input: child.stdout }).on('line', (line) => this.#take(line));
-    createInterface({ input: child.stderr }).on('line', (line) => journal.note(`stderr: ${line}`));
+    createInterface({ input: child.stderr }).on('line', (line) => journal.note(`${prefix}stderr: ${line}`));
   }
 
   get pid(): number {
@@ -77,7 +82,7 @@ export class Adapter {
   /** Returns the command's number. */
   send(name: string, fields: object): number {
     const line = JSON.stringify({ n: ++this.#lastN, do: name, ...fields });
-    this.#journal.note(`> ${line}`);
+    this.#journal.note(`${this.#prefix}> ${line}`);
     this.#child.stdin.write(`${line}\n`);
     return this.#lastN;
   }
@@ -92,6 +97,8 @@ export class Adapter {
   }
 
   async end(): Promise<void> {
+    if (this.#isEnding) return void (await this.#ended);
+    this.#isEnding = true;
     this.#child.stdin.end();
     this.#kill();
     await this.#ended;
@@ -106,7 +113,8 @@ export class Adapter {
   }
 
   #take(line: string): void {
-    this.#journal.note(`< ${line}`);
+    if (this.#isEnding) return;
+    this.#journal.note(`${this.#prefix}< ${line}`);
     const problem = this.#accept(line);
     if (problem !== null) this.#journal.fail(new HarnessError(`${problem}: ${line.slice(0, 200)}`));
   }

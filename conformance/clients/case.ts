@@ -1,4 +1,5 @@
 // What a case for clients is.
+import { Failure } from '../engine/failure.ts';
 import type { Profile } from '../wire/layouts.ts';
 import type { ClientContext } from './context.ts';
 
@@ -8,7 +9,20 @@ export interface ClientCase {
   readonly title: string;
   readonly reqs: readonly string[];
   readonly profile: Profile;
+  /** The case runs once for each seed, which it finds in `t.seed`. */
+  readonly isSeeded?: boolean;
   run(t: ClientContext): Promise<void>;
+}
+
+/** A failure of a case that checks many requirements. The violated one decides between a failure and a warning. */
+export class Violation extends Failure {
+  readonly req: string;
+
+  /** `req` has no prefix: `'ERR-8'`. */
+  constructor(req: string, what: string, expected: string, actual: string) {
+    super(what, expected, actual);
+    this.req = `SL-${req}`;
+  }
 }
 
 type Define = (slug: string, reqs: string, title: string, run: ClientCase['run']) => ClientCase;

@@ -19,7 +19,7 @@ export const UNSUPPORTED = 'command';
 
 const PATIENCE_MS = 5_000;
 /** Until the program's first sign of life. */
-const START_MS = 30_000;
+export const START_MS = 30_000;
 
 export interface ClientSettings {
   readonly program: Program;
@@ -35,9 +35,12 @@ export class ClientContext {
   readonly adapter: Adapter;
   readonly settings: ClientSettings;
   readonly patienceMs: number;
+  readonly seed: number;
+  readonly #otherAdapters: Adapter[] = [];
   readonly #cleanups: (() => void)[] = [];
 
-  constructor(settings: ClientSettings) {
+  constructor(settings: ClientSettings, seed = 0) {
+    this.seed = seed;
     this.settings = settings;
     this.patienceMs = PATIENCE_MS * settings.scale;
     this.adapter = new Adapter(settings.program, this.journal);
@@ -46,6 +49,14 @@ export class ClientContext {
   get #limitMs(): number {
     const hasStarted = this.adapter.answers.size > 0 || this.server.connections.length > 0;
     return hasStarted ? this.patienceMs : START_MS * this.settings.scale;
+  }
+
+  /** Starts a further process of the adapter. */
+  startAdapter(): Adapter {
+    this.journal.throwIfFailed();
+    const prefix = `process ${this.#otherAdapters.length + 2} `;
+    this.#otherAdapters.push(new Adapter(this.settings.program, this.journal, prefix));
+    return this.#otherAdapters.at(-1)!;
   }
 
   /** Sends a command. Returns its number, for `answer`. */
@@ -127,13 +138,14 @@ export class ClientContext {
   }
 
   async close(): Promise<void> {
-    await this.adapter.end();
+    this.journal.fail(new Error('the case has ended')); // ends the waits of its concurrent steps
+    await Promise.all([this.adapter, ...this.#otherAdapters].map((adapter) => adapter.end()));
     this.server.close();
     for (const cleanup of this.#cleanups) cleanup();
   }
 }
 
-function unlessSkipped(answer: Answer): Answer {
+export function unlessSkipped(answer: Answer): Answer {
   if (answer.skip !== undefined) throw new Skip(UNSUPPORTED, String(answer.skip));
   return answer;
 }

@@ -1,5 +1,6 @@
 // Judges our client libraries, and their planted faults: node conformance/clients/run.mjs [typescript|python|go]...
 // `--verbose` tells how each fault was caught; `--timeout-scale N` is for a slow machine.
+// `--case PATTERN` selects cases. `--seeds N` runs only the seeded cases, from a fresh seed or from `--seed`.
 // `--capabilities` instead checks docs/reference/capabilities.md against the built server, and also accepts `http`.
 import { spawn, spawnSync } from 'node:child_process';
 import { build } from 'esbuild';

@@ -4,6 +4,7 @@ import { Failure, HarnessError, Skip } from '../engine/failure.ts';
 import type { CaseResult } from '../engine/result.ts';
 import { levelOf, PROTOCOL_VERSION, SUITE_VERSION } from '../engine/suite.ts';
 import type { ClientCase } from './case.ts';
+import { Violation } from './case.ts';
 import { clientCases } from './cases/all.ts';
 import type { ClientSettings } from './context.ts';
 import { ClientContext, UNSUPPORTED } from './context.ts';
@@ -11,33 +12,69 @@ import { ClientContext, UNSUPPORTED } from './context.ts';
 export interface ClientRun extends ClientSettings {
   /** With `must`, a SHOULD that is not kept is a warning. */
   readonly level: Level;
+  readonly seeds?: Seeds;
 }
 
-export async function runClientCase(it: ClientCase, run: ClientRun): Promise<CaseResult> {
-  const { id, title, reqs, profile } = it;
+export interface Seeds {
+  readonly first: number;
+  readonly count: number;
+}
+
+export interface ClientResult extends CaseResult {
+  /** The seed with which a seeded case did not pass. */
+  readonly seed?: number;
+}
+
+export const DEFAULT_SEEDS: Seeds = { first: 1, count: 10 };
+
+/** A seeded case stops at its first failure. It continues after a warning, which must not hide a failure. */
+export async function runClientCase(it: ClientCase, run: ClientRun): Promise<ClientResult> {
+  if (!it.isSeeded) return runOnce(it, run, 0);
+  const { first, count } = run.seeds ?? DEFAULT_SEEDS;
   const beganMs = performance.now();
-  const t = new ClientContext(run);
-  const level = levelOf(it);
+  let worst: ClientResult | undefined;
+  for (let seed = first; seed < first + count; seed++) {
+    const result = await runOnce(it, run, seed);
+    const isFinal = result.status !== 'pass' && result.status !== 'warn';
+    if (result.status === 'pass') worst ??= result;
+    else if (isFinal || worst?.status !== 'warn') {
+      worst =
+        result.status === 'skip' ? result : { ...result, seed, reason: `seed ${seed}: ${result.reason}` };
+    }
+    if (isFinal) break;
+  }
+  return { ...worst!, ms: Math.round(performance.now() - beganMs) };
+}
+
+async function runOnce(it: ClientCase, run: ClientRun, seed: number): Promise<CaseResult> {
+  const { id, title, profile } = it;
+  let { reqs } = it;
+  const beganMs = performance.now();
+  const t = new ClientContext(run, seed);
   const outcome = await it
     .run(t)
     .then(() => t.journal.throwIfFailed())
     .then(
       () => ({ status: 'pass', reason: '' }) as const,
-      (error) => outcomeOf(error, level === 'must' || run.level !== 'must', [...t.journal.lines]),
+      (error) => {
+        if (error instanceof Violation) reqs = [error.req];
+        return outcomeOf(error, levelOf({ reqs }) === 'must' || run.level !== 'must', [...t.journal.lines]);
+      },
     )
     .finally(() => t.close());
-  return { id, title, reqs, profile, level, attempts: 1, ms: performance.now() - beganMs, ...outcome };
+  const ms = Math.round(performance.now() - beganMs);
+  return { id, title, reqs, profile, level: levelOf({ reqs }), attempts: 1, ms, ...outcome };
 }
 
-type Outcome = Pick<CaseResult, 'status' | 'reason' | 'expected' | 'actual' | 'capability' | 'notes'>;
+type Outcome = Pick<CaseResult, 'status' | 'reason' | 'expected' | 'actual' | 'capability' | 'timeline'>;
 
-function outcomeOf(error: unknown, counts: boolean, notes: readonly string[]): Outcome {
+function outcomeOf(error: unknown, counts: boolean, timeline: readonly string[]): Outcome {
   if (error instanceof Skip)
-    return { status: 'skip', reason: error.message, capability: error.capability, notes };
-  if (error instanceof HarnessError) return { status: 'error', reason: error.message, notes };
+    return { status: 'skip', reason: error.message, capability: error.capability, timeline };
+  if (error instanceof HarnessError) return { status: 'error', reason: error.message, timeline };
   if (!(error instanceof Failure)) throw error;
   const { message, expected, actual } = error;
-  return { status: counts ? 'fail' : 'warn', reason: message, expected, actual, notes };
+  return { status: counts ? 'fail' : 'warn', reason: message, expected, actual, timeline };
 }
 
 /** Calls `work` for each item, for `jobs` of them at a time. The results are in the order of the items. */
@@ -58,7 +95,7 @@ export async function inParallel<T, R>(
 /** Why a profile is not conformant; null if it is. */
 export function whyNot(profile: string, results: readonly CaseResult[]): string | null {
   const own = results.filter((result) => result.profile === profile);
-  const bad = own.filter(({ status }) => status === 'fail' || status === 'error');
+  const bad = own.filter(({ status }) => ['fail', 'error', 'xfail', 'xpass'].includes(status));
   const unsupported = own.find(({ capability }) => capability === UNSUPPORTED);
   if (bad.length > 0) return `${bad.length} of ${own.length} cases did not pass`;
   if (unsupported !== undefined) return `not offered: ${unsupported.reason}`;

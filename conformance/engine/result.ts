@@ -19,6 +19,8 @@ export interface CaseResult {
   /** The write mode in which it failed. */
   mode?: string;
   notes?: readonly string[];
+  /** The last events of a client's case. */
+  timeline?: readonly string[];
   traces?: readonly Trace[];
   repro?: string;
 }

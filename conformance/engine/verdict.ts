@@ -46,7 +46,7 @@ function isFree(profile: string, capability: string): boolean {
   return FREE_CAPABILITIES.some((free) => free.test(capability)) || capability.startsWith('hook:');
 }
 
-function count(results: readonly CaseResult[]): Counts {
+export function count(results: readonly CaseResult[]): Counts {
   const counts: Counts = {};
   for (const { status } of results) counts[status] = (counts[status] ?? 0) + 1;
   return counts;

@@ -24,29 +24,47 @@ const SIGNS: Readonly<Record<string, string>> = {
 };
 const FAILED = ['fail', 'flaky', 'error', 'xpass', 'xfail', 'warn'];
 
+/** What the reports about servers and clients have in common. */
+type Findings = Pick<Report, 'targetName' | 'cases' | 'summary' | 'verdict'>;
+export type ClientReport = Findings & Pick<Report, 'suite' | 'protocol' | 'node' | 'started' | 'seconds' | 'exitCode'> & { readonly seeds: string };
+
 export function htmlReport(report: Report): string {
+  const introduction = `The sidelog conformance suite ${esc(report.suite)} opened connections to a server${report.cases.length > 0 ? ` (it calls itself <code>${esc(report.server)}</code>)` : ''}, sent right and wrong bytes, and compared
+every answer with the sentences of the wire protocol ${esc(report.protocol)}. Each sentence has an id such as <code>SL-FRAME-3</code>; each case holds the server to one or more of them.
+After every case a fresh connection made sure that the server still works.${sentenceCount(report)}`;
+  return page(report, introduction, report.server, [
+    ['target', report.targetName], ['transport', report.transport], ['seed', String(report.seed)], ...runFacts(report),
+    ['target file', JSON.stringify(report.target, null, 1)], ['its sha256', report.targetSha256],
+  ]);
+}
+
+export function clientHtmlReport(report: ClientReport): string {
+  const introduction = `The sidelog conformance suite ${esc(report.suite)} called a client library through its adapter, while a scripted server injected faults.
+It compared the library's requests and results with the client requirements of the wire protocol ${esc(report.protocol)}. Each requirement has an id such as <code>SL-CLIENT-1</code>.`;
+  return page(report, introduction, 'no case was run', [['adapter', report.targetName], ['seeds', report.seeds], ...runFacts(report)]);
+}
+
+function page(report: Findings, introduction: string, whyNoCases: string, rows: readonly [string, string][]): string {
   const failures = report.cases.filter(({ status }) => FAILED.includes(status));
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <title>sidelog conformance: ${esc(report.targetName)}</title><style>${STYLE}</style></head><body><main>
 <h1>Conformance of ${esc(report.targetName)}</h1>
-${verdictBox(report, failures.length)}
-<p>The sidelog conformance suite ${esc(report.suite)} opened connections to a server${report.cases.length > 0 ? ` (it calls itself <code>${esc(report.server)}</code>)` : ''}, sent right and wrong bytes, and compared
-every answer with the sentences of the wire protocol ${esc(report.protocol)}. Each sentence has an id such as <code>SL-FRAME-3</code>; each case holds the server to one or more of them.
-After every case a fresh connection made sure that the server still works.${sentenceCount(report)}</p>
+${verdictBox(report, failures.length, whyNoCases)}
+<p>${introduction}</p>
 <h2>Profiles</h2>${profiles(report)}
 <h2>Cases at a glance</h2>${legend(report)}${glance(report)}
 <h2>What did not pass (${failures.length})</h2>${failures.length === 0 ? '<p>Nothing.</p>' : failures.map(failure).join('\n')}
 <h2>All cases</h2>${list(report)}
-<h2>This run</h2>${facts(report)}
+<h2>This run</h2>${facts(rows)}
 </main></body></html>
 `;
 }
 
-function verdictBox(report: Report, failures: number): string {
+function verdictBox(report: Findings, failures: number, whyNoCases: string): string {
   if (report.verdict) return `<p class="verdict good">Conformant. <b>${esc(report.verdict)}</b></p>`;
   const core = report.summary.find(({ profile }) => profile === 'core');
-  const why = report.cases.length === 0 ? report.server : core === undefined ? 'the profile core was not run' : `core: ${core.why}`;
+  const why = report.cases.length === 0 ? whyNoCases : core === undefined ? 'the profile core was not run' : `core: ${core.why}`;
   return `<p class="verdict bad">No verdict. ${esc(why)}.${failures > 0 ? ' What is wrong is <a href="#failures">below</a>.' : ''}</p>`;
 }
 
@@ -57,7 +75,7 @@ function sentenceCount({ cases }: Report): string {
   return ` Of the sentences with MUST it held ${counts.held}, broke ${counts.broken}, and ${counts['not tried']} could not be tried here.`;
 }
 
-function profiles(report: Report): string {
+function profiles(report: Findings): string {
   const text = (counts: Record<string, number>): string => Object.entries(counts).map(([status, n]) => `<span class="${status}">${n} ${status}</span>`).join(' ');
   const hasShould = report.summary.some(({ should }) => Object.keys(should).length > 0);
   const rows = report.summary.map(({ profile, must, should, conformant, why }) =>
@@ -65,18 +83,18 @@ function profiles(report: Report): string {
   return `<table><tr><th>profile</th><th>result</th><th>MUST cases</th>${hasShould ? '<th>SHOULD cases</th>' : ''}</tr>${rows.join('')}</table>`;
 }
 
-function byArea(report: Report): Map<string, CaseResult[]> {
+function byArea(report: Findings): Map<string, CaseResult[]> {
   const areas = new Map<string, CaseResult[]>();
   for (const result of report.cases) {
     if (result.status === 'disabled') continue;
-    const area = result.id.split('/')[0]!;
+    const area = result.id.replace(/^client\//, '').split('/')[0]!;
     areas.set(area, [...(areas.get(area) ?? []), result]);
   }
   return areas;
 }
 
 /** One sign per case that was asked for, area by area. */
-function glance(report: Report): string {
+function glance(report: Findings): string {
   const rows = [...byArea(report)].map(([area, results]) => {
     const signs = results.map(({ id, status, title }) => {
       const sign = `<span class="sign ${status}" title="${esc(`${id}: ${title} (${status})`)}">${SIGNS[status] ?? '?'}</span>`;
@@ -99,6 +117,7 @@ function failure(result: CaseResult, at: number): string {
   });
   const rows: [string, string | undefined][] = [
     ['step', `${result.reason}${result.mode ? ` (frames written ${MODES[result.mode] ?? result.mode})` : ''}`], ['expected', result.expected], ['actual', result.actual], ['reproduce', result.repro],
+    ['timeline', result.timeline?.join('\n')],
   ];
   return `<section class="failure" id="${esc(result.id)}">${at === 0 ? '<a id="failures"></a>' : ''}<h3><span class="${result.status}">${result.status}</span> ${esc(result.id)}</h3>
 <p>${prose(result.title)}</p>
@@ -117,12 +136,12 @@ function trace(it: NonNullable<CaseResult['traces']>[number]): string {
 <table class="trace"><tr><th>ms</th><th></th><th>frame or event</th></tr>${rows.join('')}</table></details>`;
 }
 
-function legend(report: Report): string {
+function legend(report: Findings): string {
   const seen = [...new Set(report.cases.map(({ status }) => status))].filter((status) => status !== 'disabled');
   return `<ul class="legend">${seen.map((status) => `<li><span class="sign ${status}">${SIGNS[status] ?? '?'}</span> <b>${status}</b> ${esc(MEANING[status] ?? '')}</li>`).join('')}</ul>`;
 }
 
-function list(report: Report): string {
+function list(report: Findings): string {
   return [...byArea(report)].map(([area, results]) => {
     const rows = results.map(({ id, title, status, reason, notes, reqs, ms }) => {
       const name = FAILED.includes(status) ? `<a href="#${esc(id)}">${esc(id)}</a>` : esc(id);
@@ -131,15 +150,14 @@ function list(report: Report): string {
     });
     const passed = results.filter(({ status }) => status === 'pass').length;
     return `<details id="area-${esc(area)}"><summary><b>${esc(area)}</b> ${passed} of ${results.length} passed</summary>
-<table><tr><th></th><th>case</th><th>what it holds the server to</th><th>requirements</th><th>ms</th></tr>${rows.join('')}</table></details>`;
+<table><tr><th></th><th>case</th><th>what it checks</th><th>requirements</th><th>ms</th></tr>${rows.join('')}</table></details>`;
   }).join('\n');
 }
 
-function facts(report: Report): string {
-  const rows: [string, string][] = [
-    ['target', report.targetName], ['transport', report.transport], ['started', report.started], ['took', `${report.seconds.toFixed(1)} s`],
-    ['seed', String(report.seed)], ['suite', report.suite], ['Node', report.node], ['exit code', String(report.exitCode)],
-    ['target file', JSON.stringify(report.target, null, 1)], ['its sha256', report.targetSha256],
-  ];
+function runFacts(report: Report | ClientReport): [string, string][] {
+  return [['started', report.started], ['took', `${report.seconds.toFixed(1)} s`], ['suite', report.suite], ['Node', report.node], ['exit code', String(report.exitCode)]];
+}
+
+function facts(rows: readonly [string, string][]): string {
   return `<table class="facts">${rows.map(([name, value]) => `<tr><th>${esc(name)}</th><td><pre>${esc(value)}</pre></td></tr>`).join('')}</table>`;
 }

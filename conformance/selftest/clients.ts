@@ -1,9 +1,11 @@
 // Our libraries pass every case for clients, and each fault that is planted in them fails the cases that it names.
 // conformance/clients/run.mjs starts this. It ends with `N passed, N failed, N skipped`.
+import { randomInt } from 'node:crypto';
 import { parseArgs, UsageError } from '../cli/args.ts';
 import { clientCases } from '../clients/cases/all.ts';
-import type { ClientRun } from '../clients/runner.ts';
+import type { ClientRun, Seeds } from '../clients/runner.ts';
 import { CLIENT_PROFILES, clientVerdict, inParallel, runClientCase, whyNot } from '../clients/runner.ts';
+import { matches } from '../engine/case.ts';
 import { endInOrder } from '../engine/ending.ts';
 import type { CaseResult } from '../engine/result.ts';
 import { LIBRARIES } from './client-builds.ts';
@@ -11,18 +13,28 @@ import { LIBRARIES } from './client-builds.ts';
 /** Cases mostly wait, and one with a fault often for the whole patience. */
 const JOBS = { sound: 8, faulty: 24 };
 /** These cases count attempts within a time limit, so they can miss a fault while 23 other programs are starting. */
-const RUN_ALONE = ['errors/backoff', 'session/outage', 'read/no-busy-polling', 'failover/cluster-down'];
+const RUN_ALONE = [
+  'errors/backoff',
+  'session/outage',
+  'read/no-busy-polling',
+  'failover/cluster-down',
+  'pacing/read-drops',
+  'pacing/redirect-loop',
+  'pacing/claim-backoff',
+  'pacing/idle-worker',
+];
 /** These cases wait for timers of several seconds, so they start first and do not take a job's place. */
-const WAITING = /session\/(silent-|long-wait|paused|outage|ping-while)|reader-cut-off|lease-runs-out/;
+const WAITING =
+  /seeded\/|leases\/|endurance\/|session\/(silent-|long-wait|paused|outage|ping-while)|reader-cut-off|lease-runs-out/;
 /** Skips that say something true of a library, or of this machine. Any other would hide a hole. */
-const FREE_SKIPS = ['subscribe', 'far', 'pid', 'busy'];
+const FREE_SKIPS = ['subscribe', 'far', 'pid', 'busy', 'ipv6'];
 
 type Settings = Omit<ClientRun, 'program'>;
 type Trial = Pick<ClientRun, 'program'> & { language: string; name: string; id: string };
 const counts = { passed: 0, failed: 0, skipped: 0 };
 
 function count(label: string, result: CaseResult, isRight: boolean): void {
-  const { id, status, capability = '', reason, expected, actual, notes = [] } = result;
+  const { id, status, capability = '', reason, expected, actual, timeline = [] } = result;
   if (status === 'skip' && FREE_SKIPS.includes(capability)) {
     counts.skipped++;
     console.log(`skipped ${label}, ${id}: ${reason}`);
@@ -30,7 +42,7 @@ function count(label: string, result: CaseResult, isRight: boolean): void {
   else {
     counts.failed++;
     const details = expected === undefined ? '' : `; expected ${expected}, got ${actual}`;
-    console.log([`FAIL ${label}, ${id}: ${status} ${reason}${details}`, ...notes].join('\n    '));
+    console.log([`FAIL ${label}, ${id}: ${status} ${reason}${details}`, ...timeline].join('\n    '));
   }
 }
 
@@ -45,17 +57,19 @@ async function runAll<T extends { id: string }>(
   await Promise.all([...waiting.map(run), inParallel(others, jobs, run)]);
 }
 
-async function judge(languages: readonly string[], settings: Settings): Promise<void> {
+async function judge(languages: readonly string[], settings: Settings, pattern: string): Promise<void> {
   const libraries = [];
   for (const language of languages) {
     libraries.push({ language, program: await LIBRARIES[language]!.build([]), results: [] as CaseResult[] });
   }
-  const trials = libraries.flatMap((library) => clientCases.map((it) => ({ ...library, it, id: it.id })));
+  const cases = clientCases.filter(({ id }) => matches(`client/${pattern}`, id));
+  const trials = libraries.flatMap((library) => cases.map((it) => ({ ...library, it, id: it.id })));
   await runAll(trials, JOBS.sound, async ({ it, program, results }) => {
     results.push(await runClientCase(it, { ...settings, program }));
   });
   for (const { language, results } of libraries) {
     for (const result of results) count(language, result, result.status === 'pass');
+    if (cases.length < clientCases.length) continue;
     const isWhole = CLIENT_PROFILES.every((profile) => whyNot(profile, results) === null);
     console.log(`${language}: ${isWhole ? clientVerdict(results) : 'not conformant'}`);
   }
@@ -64,6 +78,7 @@ async function judge(languages: readonly string[], settings: Settings): Promise<
 async function catchFaults(
   languages: readonly string[],
   settings: Settings,
+  pattern: string,
   isVerbose: boolean,
 ): Promise<void> {
   const trials: Trial[] = [];
@@ -82,14 +97,44 @@ async function catchFaults(
     count(label, result, result.status === (name === '' ? 'pass' : 'fail'));
     if (isVerbose) console.log(`${label}, ${id}: ${result.reason} (${result.actual})`);
   };
-  const concurrent = trials.filter(({ id }) => !RUN_ALONE.includes(id));
+  const chosen = trials.filter(({ id }) => matches(pattern, id));
+  const concurrent = chosen.filter(({ id }) => !RUN_ALONE.includes(id));
   await runAll(concurrent, JOBS.faulty, run);
-  for (const trial of trials) if (RUN_ALONE.includes(trial.id)) await run(trial);
+  for (const trial of chosen) if (RUN_ALONE.includes(trial.id)) await run(trial);
+}
+
+/** Runs only the seeded cases, and continues after a failure. */
+async function runSeeds(
+  languages: readonly string[],
+  settings: Settings,
+  seeds: Seeds,
+  pattern: string,
+): Promise<void> {
+  console.log(`seeds ${seeds.first} to ${seeds.first + seeds.count - 1}`);
+  const cases = clientCases.filter(({ id, isSeeded }) => isSeeded && matches(`client/${pattern}`, id));
+  const trials = Array.from({ length: seeds.count }, (_, i) => seeds.first + i).flatMap((first) =>
+    cases.map((it) => ({ it, first })),
+  );
+  for (const language of languages) {
+    const program = await LIBRARIES[language]!.build([]);
+    await inParallel(trials, JOBS.sound, async ({ it, first }) => {
+      const result = await runClientCase(it, { ...settings, program, seeds: { first, count: 1 } });
+      count(language, result, result.status === 'pass');
+      if (result.status === 'pass') return;
+      const options = `--case ${it.id.slice('client/'.length)} --seed ${first}`;
+      console.log(`    repeat: node conformance/clients/run.mjs ${language} ${options}`);
+    });
+  }
 }
 
 endInOrder(1);
 try {
-  const args = parseArgs(process.argv.slice(2), ['far', 'timeout-scale'], ['verbose'], 3);
+  const args = parseArgs(
+    process.argv.slice(2),
+    ['far', 'timeout-scale', 'seed', 'seeds', 'case'],
+    ['verbose'],
+    3,
+  );
   const unknown = args.words.find((word) => !Object.hasOwn(LIBRARIES, word));
   if (unknown !== undefined)
     throw new UsageError(`${unknown}: known are ${Object.keys(LIBRARIES).join(', ')}`);
@@ -99,8 +144,19 @@ try {
     level: 'should',
     far: args.text('far'),
   } as const;
-  await judge(languages, settings);
-  await catchFaults(languages, settings, args.flag('verbose'));
+  const pattern = args.text('case') ?? '**';
+  if (!clientCases.some(({ id }) => matches(`client/${pattern}`, id)))
+    throw new UsageError(`--case ${pattern}: no case matches`);
+  if (args.text('seed') !== null || args.text('seeds') !== null) {
+    const seeds = {
+      first: args.whole('seed', randomInt(2 ** 31), 0, 2 ** 31),
+      count: args.whole('seeds', 1, 1, 1e6),
+    };
+    await runSeeds(languages, settings, seeds, pattern);
+  } else {
+    await judge(languages, settings, pattern);
+    await catchFaults(languages, settings, pattern, args.flag('verbose'));
+  }
   console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
   process.exit(counts.failed > 0 ? 1 : 0);
 } catch (error) {

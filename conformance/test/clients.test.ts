@@ -1,6 +1,7 @@
 // The suite for clients as a program, with adapters that are sound, partial and broken. Takes a build.
 // conformance/clients/run.mjs judges the libraries themselves, and their planted faults.
-import { readFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -76,6 +77,34 @@ test('a failure is told with its rule and what happened, and a SHOULD only warns
   assert.match(warned.stdout, 'ok 1 - client/work/extends # warn');
 });
 
+test('a seeded failure shows its seed and timeline, and a command that repeats it', async () => {
+  const report = join(temporaryFolder(), 'report.html');
+  const options = ['--case', 'seeded/appends', '--seed', '7', '--seeds', '3', '--report', `html=${report}`];
+  const { code, stdout } = await client(...options, '--', ...answering(',"offset":0'));
+  assert.is(code, 1, stdout);
+  assert.match(stdout, /requirements: "SL-CLIENT-1"\n.*reason: "seed 7: .*# +\d+ ms +process 2 </s);
+  assert.match(
+    readFileSync(report, 'utf8'),
+    /seed 7: .*--seed 7 --.*timeline.*MUST NOT report a write as stored/s,
+  );
+  const repeated = spawnSync('sh', ['-c', JSON.parse(/reproduce: (.*)/.exec(stdout)![1]!)], {
+    encoding: 'utf8',
+  });
+  assert.is(repeated.status, 1, repeated.stderr);
+  assert.match(repeated.stdout, 'reason: "seed 7: ');
+});
+
+test('a known failure does not fail the run, but one that passes does', async () => {
+  const list = join(temporaryFolder(), 'known.txt');
+  writeFileSync(list, '# not implemented yet\nappend/empty-*\n');
+  const options = ['--case', 'append/empty-key', '--known-failing', `@${list}`, '--'];
+  const known = await client(...options, ...answering(',"offset":0'));
+  assert.is(known.code, 0, known.stdout);
+  assert.match(known.stdout, 'client/append/empty-key # TODO known failing');
+  const stale = await client(...options, ...(await buildTypeScript([], temporaryFolder())).command);
+  assert.is(stale.code, 4, stale.stdout);
+});
+
 test('an adapter that cannot be used is told so once', async () => {
   for (const [command, said] of [
     [['no-such-program'], /cannot be run/],
@@ -96,7 +125,9 @@ test('a wrong command line says what is wanted', async () => {
     [[], /wants the adapter/],
     [['--case', 'nope', '--', 'true'], /client --list/],
     [['--far', '127.0.0.2', '--', 'true'], /not loopback/],
-    [['--report', 'html=x', '--', 'true'], /json=FILE or junit=FILE/],
+    [['--report', 'pdf=x', '--', 'true'], /junit=FILE or html=FILE/],
+    [['--known-failing', 'nope', '--', 'true'], /client --list/],
+    [['--seeds', '0', '--', 'true'], /--seeds wants a whole number from 1/],
   ] as const) {
     const { code, stderr } = await client(...argv);
     assert.is(code, 2);

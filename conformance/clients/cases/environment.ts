@@ -25,6 +25,20 @@ export const environmentCases = [
     await connectAndAppend(t, { SIDELOG_TO: `http://${await t.server.addNode()}`, SIDELOG_TOKEN: TOKEN });
     t.equal(String(t.server.requestsOf(['AUTH'])[0]?.fields['data']), TOKEN, 'the token');
   }),
+  clientArea('environment')(
+    'addresses',
+    'CLIENT-18',
+    'SIDELOG_TO can list several addresses, also of IPv6.',
+    async (t) => {
+      const down = await t.server.addNode();
+      t.server.stopListening(down);
+      const up = await t.server.addNode({ host: '::1' }).catch(() => {
+        throw new Skip('ipv6', 'this machine has no IPv6 loopback address');
+      });
+      await connectAndAppend(t, { SIDELOG_TO: `${down},sidelog://${up}` });
+      t.equal(t.server.values(LOG), ['first'], 'the log');
+    },
+  ),
   defineTls('renewed', 'CLIENT-18 CLIENT-19', 'A new connection uses the renewed ca.crt.', async (t) => {
     const [old, renewed] = [selfSigned('localhost'), selfSigned('localhost')];
     const first = await t.server.addNode({ certificate: old });

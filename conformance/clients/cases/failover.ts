@@ -7,7 +7,7 @@ import type { ClientContext } from '../context.ts';
 import { APPENDS, LOG } from '../context.ts';
 import type { Request } from '../server/request.ts';
 import { editFields, refusal } from '../server/request.ts';
-import { fill } from './help.ts';
+import { fill, notLeader } from './help.ts';
 import { FOUR, followTwo, openReads, READS, resumed, seen } from './reading.ts';
 
 const define = clientArea('failover');
@@ -39,6 +39,20 @@ const addressCases = [
       await t.connectAndAppend({ addresses });
       // The search must wrap around the end of the list.
       alive = addresses[1]!;
+      t.server.dropConnections();
+      await appendsEventually(t);
+    },
+  ),
+  define(
+    'leader-gone',
+    'CLIENT-44',
+    'The client returns to its addresses when a hinted leader is gone.',
+    async (t) => {
+      await t.connectAndAppend({ addresses: await addNodes(t, 2) });
+      const leader = await t.server.addNode();
+      t.server.once(APPENDS, (request) => request.refuse(notLeader(leader)));
+      await appendsEventually(t);
+      t.server.stopListening(leader);
       t.server.dropConnections();
       await appendsEventually(t);
     },

@@ -5,9 +5,10 @@ import { selfSigned } from '../../selftest/certificate.ts';
 import type { ClientCase } from '../case.ts';
 import { clientArea } from '../case.ts';
 import type { ClientContext } from '../context.ts';
-import { LOG } from '../context.ts';
+import { APPENDS, LOG } from '../context.ts';
+import { refusal } from '../server/request.ts';
 import { isGrease } from '../server/rules.ts';
-import { endsConnection } from './help.ts';
+import { endsConnection, notLeader } from './help.ts';
 
 const define = clientArea('handshake');
 const defineTls = clientArea('tls', 'tls');
@@ -84,6 +85,45 @@ export const handshakeCases = [
   }),
   defineTls('unknown-authority', 'TLS-18', 'The client refuses a certificate that it does not trust.', (t) =>
     refusesCertificate(t, selfSigned('localhost'), selfSigned('other.example')),
+  ),
+  defineTls(
+    'leader-hint',
+    'TLS-18',
+    'The client verifies the certificate at the address of a leader.',
+    async (t) => {
+      const certificate = selfSigned('localhost');
+      await t.connectAndAppend(await tlsNode(t, certificate, certificate));
+      const leader = await t.server.addNode({ certificate: selfSigned('localhost') });
+      t.server.once(APPENDS, (request) =>
+        request.refuse(notLeader(leader.replace('127.0.0.1', 'localhost'))),
+      );
+      await t.answer(t.append('x'));
+      await t.answer(t.append('y'));
+      const hasSpoken = t.server.connections.some(({ node, hasPreface }) => node === leader && hasPreface);
+      t.check(!hasSpoken, 'what the client sent to the untrusted leader', 'nothing', 'a preface');
+    },
+  ),
+  defineAuth(
+    'refused',
+    'ERR-8',
+    'The client reports a refused token, and does not continue without it.',
+    async (t) => {
+      demandToken(t);
+      t.server.on(['AUTH'], (request) => request.refuse(refusal('AUTH_FAILED')));
+      t.server.on([...APPENDS, 'INIT_PRODUCER', 'FETCH'], ({ connection }) => connection.drop());
+      const n = tryToUse(t, { addresses: [await t.server.addNode()], token: TOKEN });
+      const error = await t.until(
+        'an error',
+        () => [...t.adapter.answers.values()].find((one) => one.error)?.error,
+        n,
+      );
+      t.check(
+        error.code === 'AUTH_FAILED' && !error.retriable,
+        'the error',
+        'AUTH_FAILED, not retriable',
+        error,
+      );
+    },
   ),
   defineAuth('loopback', 'AUTH-17', 'To loopback the client sends its token without TLS.', async (t) => {
     demandToken(t);

@@ -6,7 +6,7 @@ import type { ClientContext } from '../context.ts';
 import { APPENDS, LOG } from '../context.ts';
 import type { Request } from '../server/request.ts';
 import { fill, storedOnceOrUnknown } from './help.ts';
-import { FOUR, followTwo, resumed, seen, waitingAt } from './reading.ts';
+import { FOUR, followTwo, READS, resumed, seen, waitingAt } from './reading.ts';
 
 const define = clientArea('session');
 /** The least that a server may grant. */
@@ -61,17 +61,35 @@ async function outlastIdleTime(t: ClientContext): Promise<void> {
   await t.journal.within(IDLE_MS + 1_500, () => undefined);
 }
 
+async function leavesSilentRead(t: ClientContext, isSecondConnection: boolean): Promise<void> {
+  t.server.hello.idle_ms = IDLE_MS;
+  const n = await followTwo(t);
+  let waiting = await waitingAt(t, 2n, n);
+  if (isSecondConnection) {
+    t.server.dropConnections();
+    const resent = (): Request | undefined =>
+      t.server.requestsOf(READS).find(({ connection }) => connection.endedBy === null);
+    await t.until('a read on a new connection', () => resent() ?? t.adapter.answers.get(n));
+    if (resent() === undefined) t.equal(seen(await resumed(t, n)), FOUR, 'the records');
+    waiting = resent()!;
+  }
+  waiting.connection.isSilent = true;
+  fill(t, [batchOf('c', 'd')]);
+  await givesUp(t, waiting, n);
+  const answer = await t.answer(n);
+  if (answer.error === undefined) t.equal(seen(answer), FOUR, 'the records');
+}
+
 export const livenessCases = [
-  define('silent-read', 'CLIENT-41', 'A reader does not wait forever on a silent connection.', async (t) => {
-    t.server.hello.idle_ms = IDLE_MS;
-    const n = await followTwo(t);
-    const waiting = await waitingAt(t, 2n, n);
-    waiting.connection.isSilent = true;
-    fill(t, [batchOf('c', 'd')]);
-    await givesUp(t, waiting, n);
-    const answer = await t.answer(n);
-    if (answer.error === undefined) t.equal(seen(answer), FOUR, 'the records');
-  }),
+  define('silent-read', 'CLIENT-41', 'A reader does not wait forever on a silent connection.', (t) =>
+    leavesSilentRead(t, false),
+  ),
+  define(
+    'silent-after-reconnect',
+    'CLIENT-41',
+    'A reader also notices that its second connection is silent.',
+    (t) => leavesSilentRead(t, true),
+  ),
   define(
     'silent-append',
     'CLIENT-41 FRAME-28',

@@ -124,6 +124,21 @@ const failureCases = [
     t.server.on(['CLAIM'], (request) => request.refuse(refusal('GROUP_NOT_FOUND')));
     t.equal((await t.answer(await startWorker(t, 1))).error?.code, 'GROUP_NOT_FOUND', 'the error');
   }),
+  define(
+    'stop-in-outage',
+    'CLIENT-71',
+    'A worker without jobs stops while it cannot reach a server.',
+    async (t) => {
+      const work = await startWorker(t, 1);
+      await t.hold(['CLAIM'], work);
+      t.server.onConnection = (connection) => connection.drop();
+      const before = t.server.connections.length;
+      t.server.dropConnections();
+      await t.until('a new connection', () => t.server.connections.length > before);
+      await t.ok(t.send('stop'));
+      await t.answer(work);
+    },
+  ),
   define('extend-fails', 'CLIENT-7', 'A worker extends again after a temporary failure.', async (t) => {
     t.server.once(['EXTEND'], (request) => request.refuse(refusal('LEADERSHIP_LOST')));
     const { job } = await beginShortLease(t);

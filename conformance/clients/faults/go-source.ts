@@ -10,6 +10,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
+	"sync"
+	"sync/atomic"
 )
 
 func MUT(name string) bool { return os.Getenv("SIDELOG_FAULT") == name }
@@ -20,6 +22,17 @@ func pick[T any](isFaulty bool, faulty, correct T) T {
 	}
 	return correct
 }
+
+var remembered sync.Map
+
+// first returns the value of the first call with this key.
+func first[T any](key any, value T) T {
+	kept, _ := remembered.LoadOrStore(key, value)
+	return kept.(T)
+}
+
+// count returns the number of calls with this name.
+func count(name string) int64 { return first(name, new(atomic.Int64)).Add(1) }
 
 func rangeEnd(err error) uint64 {
 	refusal, _ := errors.AsType[*ServerError](err)

@@ -1,5 +1,6 @@
 // Faults for the Go library.
 import type { ClientFault } from './fault.ts';
+import { goCombinedFaults } from './go-combined.ts';
 import { goReadingFaults } from './go-reading.ts';
 import { goRecoveryFaults } from './go-recovery.ts';
 import { inGo as at } from './go-source.ts';
@@ -7,6 +8,7 @@ import { inGo as at } from './go-source.ts';
 export const goFaults: readonly ClientFault[] = [
   ...goRecoveryFaults,
   ...goReadingFaults,
+  ...goCombinedFaults,
   at('connection')('silent-reader', 'session/ping-while-receiving', 'case seemsIdle', '$& && !BUG'),
   at('append')(
     'strict-flags',

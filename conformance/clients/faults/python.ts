@@ -6,7 +6,9 @@ export const PYTHON_LIBRARY = 'clients/python/sidelog';
 
 /** Appended to each module that has a fault. */
 export const PYTHON_HELPERS = `
-import os, struct
+import itertools, os, struct
+
+_counter, _log_ends = itertools.count(), {}
 
 def MUT(name):
     return os.environ.get("SIDELOG_FAULT") == name
@@ -17,6 +19,12 @@ def _restamped(request):
     epoch, producer, seq = struct.unpack_from(">HQQ", request.payload, at + 54)
     records = [encode(record._replace(time=record.time + 1)) for record in decode_batch(request.payload[at:])]
     request.payload = request.payload[:at] + encode_batch(records, producer, epoch, seq)
+
+def _note_log_end(page):
+    at = page.batches.rfind(b"SLB1")
+    if 0 <= at <= len(page.batches) - 72:
+        base, _, _, _, count = struct.unpack_from(">QQIII", page.batches, at + 24)
+        _log_ends[base + count] = page.committed_end
 
 def _from_earliest(request):
     at = 2 + struct.unpack_from(">H", request.payload)[0]
@@ -29,6 +37,7 @@ const errors = inModule('_core/errors');
 const leases = inModule('_core/leases');
 const producer = inModule('_core/producer');
 const protocol = inModule('_core/protocol');
+const read = inModule('_core/read');
 const records = inModule('_core/records');
 const routing = inModule('_core/routing');
 const table = inModule('_core/table');
@@ -65,6 +74,24 @@ export const pythonFaults: readonly ClientFault[] = [
     '$&; connection.protocol.terms = vars(self).setdefault("first", connection.protocol.terms) if BUG else connection.protocol.terms',
   ),
   append('empty-key-omitted', 'append/empty-key', 'None if key is None', '$& or (BUG and not key)'),
+  read(
+    'position-is-log-end',
+    'seeded/positions',
+    'ranged("offset", offset, 0, NONE)',
+    '$&; offset = _log_ends.get(offset, offset) if BUG else offset',
+  ),
+  read(
+    'term-lost-at-empty-poll',
+    'seeded/reads',
+    'return self._decode(page.batches, page.start)',
+    'self._term *= not (BUG and wait and not page.batches); _note_log_end(page); $&',
+  ),
+  append(
+    'keys-from-counter',
+    'seeded/appends',
+    'uuid.uuid4().bytes',
+    '(next(_counter).to_bytes(16) if BUG else $&)',
+  ),
   tls('authority-ignored', 'tls/trusted', 'return self.ca or', 'return None if BUG else self.ca or'),
   tls('any-name', 'tls/other-name', TLS, '$&; context.check_hostname &= not BUG'),
   tls(

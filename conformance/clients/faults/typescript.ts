@@ -11,7 +11,7 @@ export const typescriptFaults: readonly ClientFault[] = [
   at('machine')('silent-reader', 'session/ping-while-receiving', 'const seemsIdle =', '$& !BUG &&'),
   at('machine')(
     'waits-forever',
-    'session/silent-read',
+    'session/silent-read session/silent-after-reconnect',
     'if (silentMs > this.#idleMs)',
     'if (!BUG && silentMs > this.#idleMs)',
   ),

@@ -13,6 +13,7 @@ import { breachOf } from './rules.ts';
 import type { ScriptedServer } from './server.ts';
 
 const GREASE_OP = 0x7f;
+const SPLIT_PAUSE_MS = 3;
 
 export class Connection {
   readonly server: ScriptedServer;
@@ -72,6 +73,21 @@ export class Connection {
     if ((frame[5]! & FLAG_RESPONSE) !== 0) this.#judge.answered(frame);
     if (this.#delayed === null) this.#socket.write(frame);
     else this.#delayed = Buffer.concat([this.#delayed, frame]);
+  }
+
+  /** Of the frames that `write` sends, `size` bytes leave now, and the rest after a pause unless the connection ends. */
+  splitOutput(size: number, write: () => void): void {
+    if (this.#delayed !== null || this.endedBy !== null) {
+      write();
+      return;
+    }
+    this.#delayed = Buffer.alloc(0);
+    write();
+    this.#socket.write(this.#delayed.subarray(0, size));
+    setTimeout(() => {
+      if (this.endedBy === null) this.#socket.write(this.#delayed!.subarray(size));
+      this.#delayed = null;
+    }, SPLIT_PAUSE_MS);
   }
 
   /** Sends only ten bytes per second while `steps` run, and then the rest. */
@@ -161,7 +177,7 @@ export class Connection {
     else if (name === undefined) this.#breach(`SL-HELLO-22: the op ${frame.op.toString(16)} is not active`);
     else {
       const request = new Request(this, name, frame.id, decodeRequest(name, frame.payload));
-      this.note(`${name} ${frame.id}`);
+      this.note(`${name} ${frame.id}${request.summary}`);
       const breach = breachOf(request);
       if (breach === null) this.server.dispatch(request);
       else this.#breach(breach);

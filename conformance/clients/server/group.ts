@@ -14,7 +14,11 @@ export interface Job {
   readonly offset: number;
   readonly value: string;
   readonly token: Buffer;
-  isClaimed: boolean;
+  readonly attempt: number;
+  /** The encoded record. */
+  readonly record: Buffer;
+  /** The CLAIM that received the job. */
+  claim: Request | null;
   /** What EXTEND gets. */
   lease: keyof typeof OUTCOMES;
   extensions: number;
@@ -30,15 +34,31 @@ interface WaitingClaim {
 
 export class ScriptedGroup {
   leaseMs = 600_000;
+  maxAttempts = 10;
   firstOffset = 40;
   readonly #jobs: Job[] = [];
   readonly #waiting = new Set<WaitingClaim>();
 
-  offer(value: string): Job {
-    const offset = this.firstOffset + this.#jobs.length;
+  /** A redelivery is offered as a job of its own, with the earlier `offset` and a new token. */
+  offer(value: string, options: Partial<Pick<Job, 'offset' | 'attempt' | 'record'>> = {}): Job {
+    const {
+      offset = this.firstOffset + this.#jobs.length,
+      attempt = 2,
+      record = encodeRecord({ value }),
+    } = options;
     const token = randomBytes(TOKEN_SIZE);
     token.writeBigUInt64BE(BigInt(offset), AT_CLAIM_NUMBER);
-    const job: Job = { offset, value, token, isClaimed: false, lease: 'OK', extensions: 0, settlements: [] };
+    const job: Job = {
+      offset,
+      value,
+      token,
+      attempt,
+      record,
+      claim: null,
+      lease: 'OK',
+      extensions: 0,
+      settlements: [],
+    };
     this.#jobs.push(job);
     for (const claim of this.#waiting) this.#serve(claim, false);
     return job;
@@ -52,6 +72,11 @@ export class ScriptedGroup {
     const claim = { request, reply, timer: timer.unref() };
     this.#waiting.add(claim);
     this.#serve(claim, false);
+  }
+
+  /** Responds to the waiting CLAIMs without jobs, as when their wait has ended. */
+  endWaits(): void {
+    for (const claim of this.#waiting) this.#serve(claim, true);
   }
 
   cancel({ connection, id }: Request): void {
@@ -90,14 +115,16 @@ export class ScriptedGroup {
   #serve(claim: WaitingClaim, isOver: boolean): void {
     if (!claim.request.isOpen) return;
     const limit = Number(claim.request.fields['max_records']) || 1;
-    const jobs = this.#jobs.filter(({ isClaimed }) => !isClaimed).slice(0, limit);
+    const jobs = this.#jobs.filter((job) => job.claim === null).slice(0, limit);
     if (jobs.length === 0 && !isOver) return;
-    for (const job of jobs) job.isClaimed = true;
-    const records = jobs.map(({ token, offset, value }) => {
-      return { token, offset: BigInt(offset), term: 1n, attempt: 2, record: encodeRecord({ value }) };
+    for (const job of jobs) job.claim = claim.request;
+    const records = jobs.map(({ token, offset, attempt, record }) => {
+      return { token, offset: BigInt(offset), term: 1n, attempt, record };
     });
     const backlog = BigInt(this.#jobs.filter(({ lease }) => lease !== 'ALREADY_SETTLED').length);
-    this.#end(claim, { fields: { lease_ms: this.leaseMs, max_attempts: 10, backlog, records } });
+    this.#end(claim, {
+      fields: { lease_ms: this.leaseMs, max_attempts: this.maxAttempts, backlog, records },
+    });
   }
 
   #end(claim: WaitingClaim, answer: Answer): void {

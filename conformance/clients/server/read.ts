@@ -36,7 +36,7 @@ export class ScriptedRead {
     this.#request = request;
     this.#fields = request.fields as RequestOf<'FETCH'>;
     this.#log = server.store.log(this.#fields.log);
-    this.#history = server.history;
+    this.#history = server.historyOf(this.#fields.log);
     this.#send = send;
     this.#balance = Number(request.fields['credit_bytes'] ?? 0);
     const isLinearizable = (this.#fields.flags & READ_FLAGS.linearizable) !== 0;
@@ -56,6 +56,17 @@ export class ScriptedRead {
     } else if (this.#isRefused()) return;
     else if (this.#request.op === 'FETCH') this.#fetch(isWaitOver);
     else this.#deliver();
+  }
+
+  /** The read has been sent all records of this log, and waits for more. */
+  waitsAtEndOf(log: MockLog): boolean {
+    return this.#log === log && this.#next === log.end;
+  }
+
+  /** Responds without records, as when a FETCH's wait has ended. */
+  sendEmpty(): void {
+    if (!this.#isSubscribed) this.step(true);
+    else this.#send(okFrame('DELIVER', this.#request.id, { committed_end: this.#end }, true));
   }
 
   credit(size: number): void {

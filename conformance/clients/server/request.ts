@@ -5,6 +5,7 @@ import { buildFrame, FLAG_RESPONSE, FRAME_HEADER_SIZE } from '../../wire/frame.t
 import type { OpName, Tlv } from '../../wire/layouts.ts';
 import { CRITICAL, ERROR_FIELDS, LAYOUTS, opName } from '../../wire/layouts.ts';
 import type { Connection } from './connection.ts';
+import { TLV_PREV_TERM } from './history.ts';
 import { carryOut } from './service.ts';
 
 export type Fields = Record<string, unknown>;
@@ -60,6 +61,16 @@ export class Request {
     return (this.fields['ext'] as Tlv[] | undefined)?.[this.tlvTypes.indexOf(type)]?.value;
   }
 
+  /** The fields that identify the request in a timeline. */
+  get summary(): string {
+    const { log, value, offset } = this.fields;
+    if (typeof log !== 'string') return '';
+    const at = value ?? offset;
+    const term = this.op === 'FETCH' || this.op === 'SUBSCRIBE' ? this.tlv(TLV_PREV_TERM) : undefined;
+    const suffix = term?.length === 8 ? `, prev_term ${term.readBigUInt64BE()}` : '';
+    return ` (${log}${typeof at === 'bigint' ? ` at ${at}` : ''}${suffix})`;
+  }
+
   /** The client is still waiting for its first frame. */
   get isOpen(): boolean {
     return this.answer === null && this.connection.endedBy === null;
@@ -68,6 +79,11 @@ export class Request {
   /** Carries it out, and answers. */
   serve(edit: Edit = (frame) => frame): void {
     carryOut(this, (frame) => this.#send(edit(frame)));
+  }
+
+  /** Carries it out, and lets `relay` decide whether and when each frame of the response is sent. */
+  serveThrough(relay: (frame: Buffer, send: (frame: Buffer) => void) => void): void {
+    carryOut(this, (frame) => relay(frame, (relayed) => this.#send(relayed)));
   }
 
   /** Carries it out, and says nothing. */

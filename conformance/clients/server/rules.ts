@@ -28,7 +28,7 @@ export function breachOf(request: Request): string | null {
     return 'SL-HELLO-22: SNOOZE, whose feature is not active';
   const isActive = (type: number): boolean => (type < JOBS_TLVS_FROM ? type in layoutOf(op).tlvs : hasJobs);
   const wasOffered = (type: number): boolean =>
-    op === 'PUT_POSITION' && type === TLV_PREV_TERM && connection.server.history.canRollBack;
+    op === 'PUT_POSITION' && type === TLV_PREV_TERM && connection.server.historyOf(fields['log']).canRollBack;
   const needsNoBit = (type: number): boolean =>
     IN_REQUESTS.some(([to, added, , feature]) => to === op && added === type && feature === null);
   const isAllowed = (type: number): boolean =>
@@ -57,7 +57,7 @@ function producersBreach(request: Request, batch: Batch): string | null {
   if (grant === undefined) return `SL-IDEM-26: producer ${id} was not given the epoch ${epoch}`;
   const earlier = server
     .requestsOf(['PRODUCE'])
-    .map((one) => ({ request: one, ...parseBatches(one.fields['batch'] as Buffer)[0]! }))
+    .map((one) => ({ request: one, ...batchOf(one) }))
     .filter(({ producer }) => producer.id === id && producer.epoch === epoch);
   if (seq !== grant.next_seq && !earlier.some(({ producer }) => producer.seq === seq - 1n)) {
     return `SL-IDEM-26: seq ${seq} is not next_seq ${grant.next_seq}, and follows no batch`;
@@ -68,7 +68,17 @@ function producersBreach(request: Request, batch: Batch): string | null {
     return `SL-IDEM-25: seq ${seq} comes again with other bytes`;
   }
   const open = new Set([seq, ...earlier.filter((one) => one.request.isOpen).map((one) => one.producer.seq)]);
+  // A batch can be open on an old connection, and acknowledged on a new one.
+  for (const one of earlier) if (one.request.answer?.readUInt16BE(6) === 0) open.delete(one.producer.seq);
   return open.size > grant.window ? `SL-IDEM-24: ${open.size} batches in a window of ${grant.window}` : null;
+}
+
+const parsedBatches = new WeakMap<Request, Batch>();
+
+function batchOf(request: Request): Batch {
+  if (!parsedBatches.has(request))
+    parsedBatches.set(request, parseBatches(request.fields['batch'] as Buffer)[0]!);
+  return parsedBatches.get(request)!;
 }
 
 function grantOf({ answer }: Request): ResponseOf<'INIT_PRODUCER'> | undefined {

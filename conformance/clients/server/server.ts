@@ -28,6 +28,8 @@ export class ScriptedServer {
   readonly journal: Journal;
   readonly store = new MockStore();
   readonly history = new History();
+  /** The logs that do not use `history`, by name. */
+  readonly histories = new Map<string, History>();
   readonly keyed = new KeyedWrites(this.store);
   readonly tables = new Tables(this.store);
   readonly group = new ScriptedGroup();
@@ -57,6 +59,7 @@ export class ScriptedServer {
   };
   readonly #scripts: { readonly ops: readonly OpName[]; readonly script: Script; left: number }[] = [];
   readonly #listeners = new Map<string, net.Server>();
+  #isClosed = false;
 
   constructor(journal: Journal) {
     this.journal = journal;
@@ -81,6 +84,7 @@ export class ScriptedServer {
       listener.once('error', ({ message }) => reject(new HarnessError(`no server on ${host}: ${message}`)));
       listener.listen(0, host, resolve);
     });
+    if (this.#isClosed) listener.close();
     address = `${net.isIPv6(host) ? `[${host}]` : host}:${(listener.address() as net.AddressInfo).port}`;
     this.#listeners.set(address, listener);
     return address;
@@ -90,6 +94,10 @@ export class ScriptedServer {
   stopListening(address: string): void {
     this.journal.note(`${address} stops listening`);
     this.#listeners.get(address)!.close();
+  }
+
+  historyOf(log: unknown): History {
+    return this.histories.get(String(log)) ?? this.history;
   }
 
   dropConnections(): void {
@@ -127,6 +135,7 @@ export class ScriptedServer {
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const listener of this.#listeners.values()) listener.close();
     this.dropConnections();
   }

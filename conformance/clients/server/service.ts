@@ -84,7 +84,8 @@ function mismatchOf(request: Request): Answer | null {
 function positionMismatchOf(request: Request, log: MockLog): Answer | null {
   const { name, offset, expected } = request.fields as RequestOf<'PUT_POSITION'>;
   const term = request.tlv(TLV_PREV_TERM)?.readBigUInt64BE();
-  if (term !== undefined && term !== request.connection.server.history.termAt(offset - 1n)) {
+  const history = request.connection.server.historyOf(request.fields['log']);
+  if (term !== undefined && (offset > log.end || term !== history.termAt(offset - 1n))) {
     return { error: 'LOG_CHANGED', tlv: rangeTlv(log) };
   }
   const current = log.positions.get(name) ?? 0n;
