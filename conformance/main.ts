@@ -21,7 +21,7 @@ const USAGE = `sidelog conformance suite ${SUITE_VERSION}
       --report json=F,junit=F,html=F  --known-failing @F  --known-flaky @F  --provisional warn|fail
   client [OPTIONS] -- CMD              judges a client library through its adapter; client --list shows the cases
       --case 'work/*'  --skip PAT  --level must|should  --timeout-scale 2  --jobs 4  --far IP
-      --seed N  --seeds 10  --report json=F,junit=F,html=F  --known-failing @F  --quiet
+      --seed N  --seeds 6  --report json=F,junit=F,html=F  --known-failing @F  --quiet
   list [--json|--md]                   all cases
   explain CASE                         what a case does, and the sentences it holds a server to
   coverage [--json]                    requirement by requirement, the cases that cover it

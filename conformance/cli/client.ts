@@ -72,7 +72,9 @@ export async function clientCommand(argv: readonly string[]): Promise<number> {
     print('Bail out! The adapter does not connect, so no case can be run.');
     return EXIT.harness;
   }
-  const cases = await inParallel(chosen, jobs, async (it) => {
+  // The seeded cases take longest, so they start first.
+  const queue = [...chosen.filter((it) => it.isSeeded), ...chosen.filter((it) => !it.isSeeded)];
+  const cases = await inParallel(queue, jobs, async (it) => {
     const result = await runClientCase(it, run);
     const repro =
       result.status === 'pass' || result.status === 'skip' ? undefined : repeatCommand(result, run);

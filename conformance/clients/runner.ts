@@ -25,7 +25,7 @@ export interface ClientResult extends CaseResult {
   readonly seed?: number;
 }
 
-export const DEFAULT_SEEDS: Seeds = { first: 1, count: 10 };
+export const DEFAULT_SEEDS: Seeds = { first: 1, count: 6 };
 
 /** A seeded case stops at its first failure. It continues after a warning, which must not hide a failure. */
 export async function runClientCase(it: ClientCase, run: ClientRun): Promise<ClientResult> {

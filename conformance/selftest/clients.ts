@@ -20,12 +20,12 @@ const RUN_ALONE = [
   'failover/cluster-down',
   'pacing/read-drops',
   'pacing/redirect-loop',
-  'pacing/claim-backoff',
-  'pacing/idle-worker',
+  'work/claim-backoff',
+  'work/idle-worker',
 ];
 /** These cases wait for timers of several seconds, so they start first and do not take a job's place. */
 const WAITING =
-  /seeded\/|leases\/|endurance\/|session\/(silent-|long-wait|paused|outage|ping-while)|reader-cut-off|lease-runs-out/;
+  /seeded\/|work\/(long-|unstarted|settled-job|changed-length)|endurance\/|session\/(silent-|long-wait|paused|outage|ping-while)|reader-cut-off|lease-runs-out/;
 /** Skips that say something true of a library, or of this machine. Any other would hide a hole. */
 const FREE_SKIPS = ['subscribe', 'far', 'pid', 'busy', 'ipv6'];
 

@@ -33,7 +33,7 @@ async function recoversQuickly(t: ClientContext, step: (fails: boolean) => Promi
     (i % 2 === 0 ? failing : control).push(performance.now() - beganMs);
   }
   const allowedMs = Math.round(
-    SLOWDOWN_MS + 3 * median(failing.slice(0, 3)) + 10 * median(control.slice(-9)),
+    SLOWDOWN_MS + 2 * median(failing.slice(0, 5)) + 10 * median(control.slice(-9)),
   );
   const tookMs = Math.round(median(failing.slice(-11)));
   t.check(tookMs <= allowedMs, 'the median time of the last recoveries', `at most ${allowedMs} ms`, tookMs);

@@ -5,7 +5,7 @@ import type { ClientContext } from '../context.ts';
 import { LOG } from '../context.ts';
 import { actionsOf, begin, beginShortLease, finishAs, SHORT_LEASE_MS } from './work.ts';
 
-const define = clientArea('leases', 'groups');
+const define = clientArea('work', 'groups');
 /** A worker can have an EXTEND in flight, and resend it once. */
 const LATE_EXTENSIONS_MAX = 2;
 

@@ -11,7 +11,7 @@ import { notLeader } from './help.ts';
 import { followTwo, openReads, READS } from './reading.ts';
 
 const define = clientArea('pacing');
-const defineWork = clientArea('pacing', 'groups');
+const defineWork = clientArea('work', 'groups');
 const PERIOD_MS = 1_500;
 /** A fixed pause of 25 ms stays below this. */
 const REQUESTS_PER_SECOND_MAX = 50;

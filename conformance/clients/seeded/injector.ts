@@ -73,6 +73,10 @@ export class FaultInjector {
     this.#kinds = ['lost response', ...kinds];
     this.#percent = random.pick([20, 35, 50]);
     this.window = random.pick([2, 5, 64]);
+    // A crashed node keeps its port, because another program could otherwise get it and receive this client's requests.
+    server.onConnection = (connection) => {
+      if (processOf(connection).stoppedNodes.has(connection.node)) connection.drop();
+    };
     server.on(Object.keys(LAYOUTS) as OpName[], (request) => this.#handle(request));
   }
 
@@ -212,10 +216,7 @@ export class FaultInjector {
   }
 
   #crash(process: ClientProcess, { node }: Connection): void {
-    if (process.canLose(node) && !process.stoppedNodes.has(node)) {
-      process.stoppedNodes.add(node);
-      this.#server.stopListening(node);
-    }
+    if (process.canLose(node)) process.stoppedNodes.add(node);
     for (const connection of this.#server.connections) if (connection.node === node) connection.drop();
   }
 

@@ -95,7 +95,7 @@ export class SeededRun {
     this.note('a client process is killed');
     process.isAlive = false;
     await process.adapter.end();
-    for (const node of process.nodes) if (!process.stoppedNodes.has(node)) this.server.stopListening(node);
+    for (const node of process.nodes) process.stoppedNodes.add(node);
     this.cut(process);
   }
 

@@ -24,6 +24,9 @@ interface NodeOptions {
   readonly certificate?: Certificate;
 }
 
+/** The addresses that a running case expects to refuse connections. Its client would reach a new node at one of them. */
+const stoppedAddresses = new Set<string>();
+
 export class ScriptedServer {
   readonly journal: Journal;
   readonly store = new MockStore();
@@ -59,6 +62,7 @@ export class ScriptedServer {
   };
   readonly #scripts: { readonly ops: readonly OpName[]; readonly script: Script; left: number }[] = [];
   readonly #listeners = new Map<string, net.Server>();
+  readonly #stopped: string[] = [];
   #isClosed = false;
 
   constructor(journal: Journal) {
@@ -86,6 +90,10 @@ export class ScriptedServer {
     });
     if (this.#isClosed) listener.close();
     address = `${net.isIPv6(host) ? `[${host}]` : host}:${(listener.address() as net.AddressInfo).port}`;
+    if (stoppedAddresses.has(address)) {
+      listener.close();
+      return this.addNode({ host, certificate });
+    }
     this.#listeners.set(address, listener);
     return address;
   }
@@ -93,6 +101,8 @@ export class ScriptedServer {
   /** The node takes no more connections. Those that it has go on. */
   stopListening(address: string): void {
     this.journal.note(`${address} stops listening`);
+    stoppedAddresses.add(address);
+    this.#stopped.push(address);
     this.#listeners.get(address)!.close();
   }
 
@@ -136,6 +146,7 @@ export class ScriptedServer {
 
   close(): void {
     this.#isClosed = true;
+    for (const address of this.#stopped) stoppedAddresses.delete(address);
     for (const listener of this.#listeners.values()) listener.close();
     this.dropConnections();
   }
