@@ -7,8 +7,8 @@ import { buildMutantServer } from '../selftest/build-server.ts';
 import { matrixHtml, matrixJson } from '../selftest/matrix.ts';
 import { isOfExtension, plan } from '../selftest/plan.ts';
 import { buildKey, load, nothingFound, save } from '../selftest/saved.ts';
-import { PARTS, selftest } from '../selftest/selftest.ts';
-import type { Part } from '../selftest/selftest.ts';
+import { type Part, PARTS } from '../selftest/parts.ts';
+import { selftest } from '../selftest/selftest.ts';
 import { UsageError, parseArgs } from './args.ts';
 
 const FOLDER = 'build/conformance';

@@ -3,12 +3,9 @@ import type { Case, Status } from '../engine/case.ts';
 import { mutantText } from './matrix.ts';
 import { exists } from './mutant-run.ts';
 import { nullServers } from './null-servers.ts';
-import { PARTS } from './selftest.ts';
-import type { Found } from './saved.ts';
+import { PRISTINE_PARTS } from './parts.ts';
+import type { Found, Matrix } from './saved.ts';
 import { patchedFaults } from './server-mutants.ts';
-
-/** Mutant → case → status. */
-export type Matrix = Map<string, Map<string, Status>>;
 
 export interface Gate {
   readonly name: string;
@@ -64,7 +61,7 @@ export function brokenPromises(matrix: Matrix, plan: ReadonlyMap<string, readonl
 /** What a full selftest still lacks. */
 export function untried(found: Found, plan: ReadonlyMap<string, readonly Case[]>): Gate {
   const mutants = [...plan.keys()].filter((name) => !found.matrix.has(name));
-  const runs = PARTS.slice(0, 6).filter((part) => !found.pristine.some((run) => run.part === part)).map((part) => `the part ${part}`);
+  const runs = PRISTINE_PARTS.filter((part) => !found.pristine.some((run) => run.part === part)).map((part) => `the part ${part}`);
   const nulls = nullServers.filter(({ name }) => !found.nulls.has(name)).map(({ what }) => `the server that ${what}`);
   const some = mutants.length > 0 ? [`${mutants.length} mutants, the first ${mutants[0]}`] : [];
   return { name: 'everything was tried', problems: [...runs, ...nulls, ...some].map((what) => `${what}: not yet`) };

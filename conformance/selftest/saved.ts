@@ -3,7 +3,9 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import type { Status } from '../engine/case.ts';
-import type { Matrix } from './gates.ts';
+
+/** Mutant → case → status. */
+export type Matrix = Map<string, Map<string, Status>>;
 
 /** A run against a server without a fault. */
 export interface Pristine {

@@ -13,14 +13,11 @@ import type { Gate } from './gates.ts';
 import { baseOf, kindOf, runMutant, runOn, runOnCluster, startBases, stopBases, targetOf } from './mutant-run.ts';
 import type { Bases, TryOptions } from './mutant-run.ts';
 import { nullServers, serveNull } from './null-servers.ts';
+import type { Part } from './parts.ts';
 import { isOfExtension, isQuick, plan } from './plan.ts';
 import { canReuseServer, ReusedServer } from './reused-server.ts';
 import type { Found, Pristine } from './saved.ts';
 import { serverFaults } from './server-mutants.ts';
-
-/** What a full selftest consists of; each can be run by itself and adds to what the others found. */
-export const PARTS = ['plain', 'tls', 'second', 'small', 'guarded', 'cluster', 'nulls', 'proxy', 'faults'] as const;
-export type Part = (typeof PARTS)[number];
 
 export interface SelftestOptions {
   readonly mode: 'quick' | 'full';

@@ -8,7 +8,7 @@ import { htmlReport } from '../report/html.ts';
 import { jsonReport } from '../report/json.ts';
 import { junitReport } from '../report/junit.ts';
 import { Tap } from '../report/tap.ts';
-import type { Matrix } from '../selftest/gates.ts';
+import type { Matrix } from '../selftest/saved.ts';
 import { matrixHtml, matrixJson } from '../selftest/matrix.ts';
 import { fakeCase, runFakes } from './fake.ts';
 
