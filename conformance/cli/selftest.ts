@@ -3,19 +3,23 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { allCases } from '../cases/all.ts';
 import { type Case, matches } from '../engine/case.ts';
-import { buildMutantServer } from '../selftest/build-server.ts';
+import { buildMutantServer, buildTestServer } from '../selftest/build-server.ts';
+import type { Gate } from '../selftest/gates.ts';
 import { matrixHtml, matrixJson } from '../selftest/matrix.ts';
 import { isOfExtension, plan } from '../selftest/plan.ts';
 import { buildKey, load, nothingFound, save } from '../selftest/saved.ts';
+import { HIDEABLE_FEATURES } from '../selftest/mutations-without.ts';
 import { type Part, PARTS } from '../selftest/parts.ts';
 import { selftest } from '../selftest/selftest.ts';
-import { UsageError, parseArgs } from './args.ts';
+import { tryWithout } from '../selftest/without.ts';
+import { type Args, UsageError, parseArgs } from './args.ts';
 
 const FOLDER = 'build/conformance';
 
 export async function selftestCommand(argv: readonly string[]): Promise<number> {
-  const args = parseArgs(argv, ['only', 'case', 'seed', 'report', 'part'], ['quick', 'full', 'extensions', 'core', 'verbose']);
+  const args = parseArgs(argv, ['only', 'case', 'seed', 'report', 'part', 'without'], ['quick', 'full', 'extensions', 'core', 'verbose']);
   if (!existsSync('src/main.ts') || !existsSync('conformance/selftest')) throw new UsageError('selftest works only in the root of the repository');
+  if (args.list('without').length > 0) return withoutCommand(args);
   const mode = args.flag('quick') ? 'quick' : 'full';
   const some = args.list('part').map(partName);
   const only = selectMutants(args.list('only'), args.list('case'), selectCases(args.flag('core'), args.flag('extensions')));
@@ -31,15 +35,34 @@ export async function selftestCommand(argv: readonly string[]): Promise<number> 
   const gates = await selftest(program, { mode, parts, seed, only, found, isVerbose: args.flag('verbose'), log: (text) => void process.stdout.write(`# ${text}\n`) });
   const seconds = (performance.now() - began) / 1000;
   if (mode === 'full') save(state, key, found, matrixJson(gates, found, seconds));
-  for (const { name, problems } of gates) {
-    process.stdout.write(`${problems.length === 0 ? 'ok' : 'not ok'} - ${name}\n`);
-    for (const problem of problems) process.stdout.write(`  ${problem}\n`);
-  }
+  for (const gate of gates) printGate(gate);
   const file = args.text('report') ?? `${FOLDER}/selftest.html`;
   writeFileSync(file, matrixHtml(gates, found));
   const broken = gates.filter(({ problems }) => problems.length > 0).length;
   process.stdout.write(`# ${file} and ${state}, ${seconds.toFixed(0)} s\n${gates.length - broken} gates hold, ${broken} do not\n`);
   return broken === 0 ? 0 : 1;
+}
+
+function printGate({ name, problems }: Gate): void {
+  process.stdout.write(`${problems.length === 0 ? 'ok' : 'not ok'} - ${name}\n`);
+  for (const problem of problems) process.stdout.write(`  ${problem}\n`);
+}
+
+async function withoutCommand(args: Args): Promise<number> {
+  const features = args.list('without').flatMap((name) => (name === 'all' ? HIDEABLE_FEATURES : [name]));
+  const unknown = features.find((name) => !HIDEABLE_FEATURES.includes(name));
+  if (unknown !== undefined) throw new UsageError(`--without ${unknown}: must be all, or one of ${HIDEABLE_FEATURES.join(', ')}`);
+  const patterns = args.list('case');
+  const candidates = selectCases(args.flag('core'), args.flag('extensions')) ?? allCases;
+  const cases = candidates.filter(({ id }) => patterns.length === 0 || patterns.some((pattern) => matches(pattern, id)));
+  if (cases.length === 0) throw new UsageError(`--case ${patterns.join(',')}: no case matches`);
+  const counts = { passed: 0, failed: 0 };
+  for await (const gate of tryWithout(await buildTestServer(process.cwd()), features, cases, args.whole('seed', 1, 0))) {
+    printGate(gate);
+    counts[gate.problems.length === 0 ? 'passed' : 'failed']++;
+  }
+  process.stdout.write(`${counts.passed} passed, ${counts.failed} failed\n`);
+  return counts.failed === 0 ? 0 : 1;
 }
 
 /** Returns the cases of the core, of the extensions or of both, or null if neither was requested. */

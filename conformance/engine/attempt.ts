@@ -31,8 +31,14 @@ export async function attempt(run: RunState, it: Case, guard: Guard): Promise<At
   for (const mode of it.modes === true ? MODES : MODES.slice(0, 1)) {
     const t = new Context(run, it.id, new Prng(run.seed).fork(it.id));
     t.mode = mode;
+    t.featureUse.declare(it.needs);
     const ended = await once(run, it, t, guard);
     notes.push(...t.notes);
+    const undeclared = [...t.featureUse.undeclared].join(', ');
+    if (undeclared !== '') {
+      const reason = `the case must declare an optional feature in its needs, or check it with t.has, before it sends ${undeclared}`;
+      return { status: 'error', reason, notes, traces: [] };
+    }
     if (ended !== null) return { ...ended, ...(it.modes ? { mode } : {}), notes };
   }
   return { status: 'pass', reason: '', notes, traces: [] };

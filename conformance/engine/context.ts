@@ -13,6 +13,7 @@ import { flagNames, nameOf, type Names } from '../wire/names.ts';
 import { demandEqual, Failure, Inconclusive, Skip, show, TimingFailure } from './failure.ts';
 import { UNDO } from './hooks.ts';
 import type { HookName, HookVars } from './hooks.ts';
+import { FeatureUse } from './optional.ts';
 import type { Prng } from './prng.ts';
 import { Rules } from './rules.ts';
 import type { Violation } from './rules.ts';
@@ -68,6 +69,7 @@ export class Context {
   readonly random: Prng;
   readonly conns: Conn[] = [];
   readonly logs: string[] = [];
+  readonly featureUse = new FeatureUse();
   mode: WriteMode = 'whole';
   /** Lines for `info` results. */
   readonly notes: string[] = [];
@@ -92,7 +94,9 @@ export class Context {
     return value * this.run.scale;
   }
 
+  /** A case must call this before it uses an optional feature that is not in its `needs`. */
   has(feature: string): boolean {
+    this.featureUse.allow(feature);
     return this.run.features.get(feature) === true;
   }
 
@@ -118,6 +122,7 @@ export class Context {
   async client(options: ConnectOptions = {}): Promise<Client> {
     const conn = await this.connect(options);
     const rules = new Rules((rule, text) => this.run.violations.push({ rule, text, caseId: this.caseId }));
+    rules.onRequest = (op, payload, activeBits) => this.featureUse.observe(op, payload, activeBits);
     conn.onFrame = (frame: Frame) => rules.received(frame);
     const client = new Client(conn, (options.mode ?? this.mode) === 'joined');
     client.rules = rules;

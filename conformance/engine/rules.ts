@@ -46,12 +46,14 @@ export class Rules {
   private maxBatch = Infinity;
   /** Off while a case sends frames that this class does not follow. */
   strictIds = true;
+  onRequest: ((op: number, payload: Buffer, activeBits: bigint) => void) | null = null;
 
   constructor(report: (rule: RuleName, text: string) => void) {
     this.report = report;
   }
 
   sent(op: number, id: number, payload: Buffer): void {
+    this.onRequest?.(op, payload, this.features);
     const name = opName(op);
     if (name === 'HELLO' && payload.length >= 6) this.clientMax = payload.readUInt32BE(2);
     if (name === 'CREDIT' || name === 'CANCEL' || name === 'GOAWAY') return;

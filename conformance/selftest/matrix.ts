@@ -5,12 +5,11 @@ import { cases } from '../engine/suite.ts';
 import { escapeXml as esc } from '../report/junit.ts';
 import { STYLE } from '../report/style.ts';
 import type { Gate } from './gates.ts';
-import type { Matrix } from './saved.ts';
 import { kindOf } from './mutant-run.ts';
 import type { MutantKind } from './mutant-run.ts';
 import { mutationText } from './mutation-texts.ts';
 import { nullServers } from './null-servers.ts';
-import type { Found } from './saved.ts';
+import type { Found, Matrix } from './saved.ts';
 import { faultTexts } from './server-mutants.ts';
 import { tlsFlaws } from './tls-proxy.ts';
 

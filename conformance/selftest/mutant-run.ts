@@ -57,6 +57,8 @@ export interface TryOptions {
   readonly reruns?: number;
   readonly transport?: 'plain' | 'tls';
   readonly crashRounds?: number;
+  /** Features that the target is declared to lack. */
+  readonly absent?: readonly string[];
 }
 
 /** Limits that a few cases can reach. */
@@ -84,7 +86,8 @@ export function runOn(target: Target, cases: readonly Case[], options: TryOption
     jobs: options.jobs, knownFailing: [], knownFlaky: [], provisionalFails: true, onResult: () => undefined, repro: (id) => `--case ${id}`,
     filter: { profiles: null, cases: [], skip: [], level: 'may' },
   };
-  return execute(target, cases, settings);
+  const absent = Object.fromEntries((options.absent ?? []).map((feature) => [feature, false]));
+  return execute({ ...target, features: { ...target.features, ...absent } }, cases, settings);
 }
 
 /** Cases that want a server with small limits. */

@@ -6,9 +6,10 @@ import { featureMutations } from './mutations-features.ts';
 import { groupMutations } from './mutations-groups.ts';
 import { linkMutations } from './mutations-link.ts';
 import { requestMutations } from './mutations-requests.ts';
+import { withoutMutations } from './mutations-without.ts';
 import type { Mutation } from './proxy.ts';
 
-const FAMILIES = { ...answerMutations, ...batchMutations, ...linkMutations, ...requestMutations, ...groupMutations, ...featureMutations, ...keyMutations };
+const FAMILIES = { ...answerMutations, ...batchMutations, ...linkMutations, ...requestMutations, ...groupMutations, ...featureMutations, ...keyMutations, ...withoutMutations };
 
 /** Null for a name that no family knows. A fresh one each time: mutations may remember. */
 export function makeMutation(name: string): Mutation | null {

@@ -26,7 +26,7 @@ export const stateCases = [
     'recovery-lifted-fence',
     'A lifted fence stays lifted after a restart, and its token stays invalid.',
     'FENCE-8 FENCE-9 FENCE-10',
-    { needs: ['hook:unfence'], exclusive: true, kills: ['srv:lifted-fence-returns'] },
+    { needs: ['hook:unfence', 'feature:conditional'], exclusive: true, kills: ['srv:lifted-fence-returns'] },
     async (t) => {
       const before = await t.ready();
       const log = await t.log(before);
@@ -44,7 +44,7 @@ export const stateCases = [
     'recovery-producer-order',
     'After a restart, a full table evicts idle producers, and not older ones that are in use.',
     'IDEM-19 IDEM-21',
-    { exclusive: true, kills: ['srv:producers-recovered-by-id'] },
+    { needs: ['feature:idempotence'], exclusive: true, kills: ['srv:producers-recovered-by-id'] },
     async (t) => {
       const before = await connect(t, 'before stop');
       const log = await t.log(before);
