@@ -4,6 +4,7 @@ import { alwaysCases } from './always.ts';
 import { authCases } from './auth.ts';
 import { batchCases, recordCases } from './batches.ts';
 import { clusterCases } from './cluster.ts';
+import { catchUpCase } from './cluster-catch-up.ts';
 import { clusterFeatureCases } from './cluster-features.ts';
 import { rollbackCases } from './rollback.ts';
 import { compactionCases } from './compaction/index.ts';
@@ -20,6 +21,7 @@ import { listenerCases, peerCases, tlsCases } from './listener.ts';
 import { logCases, trimCases } from './logs.ts';
 import { originCases } from './origin.ts';
 import { extCases, payloadCases } from './payload.ts';
+import { pipelinedCases } from './pipelined/index.ts';
 import { prefaceCases } from './preface.ts';
 import { pressureCases } from './pressure.ts';
 import { produceCases } from './produce.ts';
@@ -48,5 +50,5 @@ export const allCases: readonly Case[] = [
   ...rollbackCases,
   ...likeProduceCases, ...logStateCases, ...extensionOpCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases,
-  ...restartCases, ...clusterCases, ...clusterFeatureCases, ...alwaysCases,
+  ...restartCases, ...pipelinedCases, ...clusterCases, catchUpCase, ...clusterFeatureCases, ...alwaysCases,
 ];

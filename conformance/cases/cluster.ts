@@ -1,6 +1,6 @@
 // §13: several nodes. Any of them serves any request, and no change among them loses, doubles or reorders what was acked.
 import { check } from '../crash/checker.ts';
-import { CrashRun, finalLog } from '../crash/workload.ts';
+import { CrashRun, finalLog, SEGMENT_BYTES, writerKinds } from '../crash/workload.ts';
 import type { Context } from '../engine/context.ts';
 import type { NodeEndpoint } from '../engine/target.ts';
 import { demandError } from '../net/client.ts';
@@ -20,6 +20,7 @@ const NO_FORWARD = 1;
 const LINEARIZABLE = 1;
 /** From here on a batch is stored as it was sent. */
 const UNCHANGED_FROM = 40;
+const BLACKOUT_SYNC_MS = 400;
 
 /** Demands that a client reaches this node at the address that it was told. */
 async function reached(t: Context, address: string, node: string): Promise<Client> {
@@ -98,15 +99,15 @@ async function writtenDuring(t: Context, nodes: Nodes, change: (led: Led) => Pro
 }
 
 /** The crash kit with clients at all nodes. */
-async function history(t: Context, nodes: Nodes, trouble: (victim: NodeEndpoint) => Promise<void>): Promise<void> {
+async function history(t: Context, nodes: Nodes, trouble: (victim: NodeEndpoint) => Promise<void>, rounds = t.run.crashRounds): Promise<void> {
   t.disruptive = true;
   const setup = await nodes.at(nodes.all[0]!);
   const run = new CrashRun(t, () => t.random.pick(nodes.up));
-  for (const kind of ['plain', 'idempotent', 'conditional'] as const) {
-    run.start(kind, await t.log(setup, { replication: 3 }), kind);
+  for (const kind of writerKinds(t)) {
+    run.start(kind, await t.log(setup, { replication: 3, segment_bytes: SEGMENT_BYTES }), kind);
     run.join(kind === 'conditional' ? 'plain' : kind, run.histories.at(-1)!, `${kind}-2`);
   }
-  for (let round = 0; round < t.run.crashRounds; round++) {
+  for (let round = 0; round < rounds; round++) {
     await t.pause(t.random.between(300, 900));
     const { leader, others } = await nodes.led(t.random.pick(run.histories).log);
     await trouble(t.random.below(3) === 0 ? others[0]! : leader);
@@ -124,6 +125,17 @@ async function restarted(t: Context, nodes: Nodes, victim: NodeEndpoint, how: 's
   await nodes.end(victim, how);
   await t.pause(t.random.between(0, 1_500));
   await nodes.start(victim);
+}
+
+/** A slow sync keeps the followers' newest records unsynced, which exposes a follower that acks them too early. */
+async function blackout(t: Context, nodes: Nodes): Promise<void> {
+  if (t.target.hooks.has('slowsync')) {
+    await Promise.all(nodes.all.map(({ node }) => t.hook('slowsync', { node, ms: BLACKOUT_SYNC_MS })));
+    await t.pause(2 * BLACKOUT_SYNC_MS);
+  }
+  await Promise.all(nodes.all.map((node) => nodes.end(node, 'powerloss')));
+  await t.repair();
+  await Promise.all(nodes.all.map((node) => nodes.start(node)));
 }
 
 async function held(t: Context, nodes: Nodes, victim: NodeEndpoint, how: 'pause' | 'partition'): Promise<void> {
@@ -297,17 +309,17 @@ const changing = [
     }),
 
   clusterCase('cut-off-leader', 'A leader that is cut off acks nothing, refuses nothing by what it remembers, and reads nothing as of now; in the end it says that the lead was lost.', 'CLUS-18 READ-28 IDEM-23 CLUS-20',
-    { needs: ['hook:partition', 'hook:heal', 'feature:idempotence'], exclusive: true, kills: ['status:LEADERSHIP_LOST', 'srv:lease-answered-as-read'] }, async (t, nodes) => {
+    { needs: ['hook:partition', 'hook:heal'], exclusive: true, kills: ['status:LEADERSHIP_LOST', 'srv:lease-answered-as-read'] }, async (t, nodes) => {
       const { log, leader } = await nodes.log();
       const client = await nodes.at(leader);
       requireInflight(t, client, 4);
       await produce(client, log, 'first');
-      const producer = await producerOf(client, log);
+      const batch = t.has('idempotence') ? owned(await producerOf(client, log), 0n) : batchOf('twice');
       await nodes.hold(leader, 'partition');
       // Of what a client behind the cut may still hear nothing is true any more: there the log goes on.
-      const mismatch = client.request('PRODUCE', { ...put(log, batchOf('second'), { expected_offset: 2n }), timeout_ms: 10_000 });
+      const mismatch = client.request('PRODUCE', { ...put(log, batchOf('second'), t.has('conditional') ? { expected_offset: 2n } : {}), timeout_ms: 10_000 });
       const read = client.request('FETCH', { log, from: 2, flags: LINEARIZABLE, max_bytes: 1_000 });
-      const twice = [0, 1].map(() => client.request('PRODUCE', put(log, owned(producer, 0n))));
+      const twice = [0, 1].map(() => client.request('PRODUCE', put(log, batch)));
       const now = await nodes.led(log);
       const other = await nodes.at(now.leader);
       await produce(other, log, 'there');
@@ -383,6 +395,9 @@ const changing = [
     { needs: ['hook:pause', 'hook:resume'], exclusive: true, kills: ['status-after-effect'] }, (t, nodes) => history(t, nodes, (victim) => held(t, nodes, victim, 'pause'))),
   clusterCase('history-partition', 'Crash kit on a cluster, nodes that are cut off from the others, under load.', 'CLUS-18 CLUS-21 CLUS-26 CLUS-27',
     { needs: ['hook:partition', 'hook:heal'], exclusive: true, kills: ['status-after-effect'] }, (t, nodes) => history(t, nodes, (victim) => held(t, nodes, victim, 'partition'))),
+  clusterCase('history-blackout', 'Acked records survive when all nodes lose power at once, under load.', 'CLUS-20 DUR-3',
+    { needs: ['hook:powerloss', 'hook:start'], exclusive: true, kills: ['srv:follower-acks-unsynced'] },
+    (t, nodes) => history(t, nodes, () => blackout(t, nodes), Math.ceil(t.run.crashRounds / 3))),
 ];
 
 export const clusterCases = [...asking, ...changing];

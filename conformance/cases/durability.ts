@@ -3,7 +3,7 @@ import { area } from '../engine/case.ts';
 import type { Context } from '../engine/context.ts';
 import type { Client } from '../net/client.ts';
 import { check } from '../crash/checker.ts';
-import { CrashRun, finalLog } from '../crash/workload.ts';
+import { CrashRun, finalLog, SEGMENT_BYTES, writerKinds } from '../crash/workload.ts';
 import { batchOf } from '../wire/batch.ts';
 import { tlv, u64 } from '../wire/codec.ts';
 import { CRITICAL } from '../wire/layouts.ts';
@@ -44,13 +44,10 @@ async function history(t: Context, how: 'stop' | 'kill' | 'powerloss'): Promise<
   t.disruptive = true;
   const setup = await t.ready({ label: 'setup' });
   const run = new CrashRun(t);
-  run.start('plain', await t.log(setup), 'plain');
-  run.join('plain', run.histories[0]!, 'plain-2');
-  if (t.has('idempotence')) {
-    run.start('idempotent', await t.log(setup), 'idem');
-    run.join('idempotent', run.histories.at(-1)!, 'idem-2');
+  for (const kind of writerKinds(t)) {
+    run.start(kind, await t.log(setup, { segment_bytes: SEGMENT_BYTES }), kind);
+    if (kind !== 'conditional') run.join(kind, run.histories.at(-1)!, `${kind}-2`);
   }
-  if (t.has('conditional')) run.start('conditional', await t.log(setup), 'cond');
   for (let round = 0; round < t.run.crashRounds; round++) {
     await t.pause(t.random.between(150, 700));
     await t.restart(how);
@@ -227,6 +224,9 @@ export const durabilityCases = [
           const error = await client.refused('PRODUCE', put(log, batchOf('never')), 'LOG_STOPPED');
           t.ok(error.message.length > 0, 'a message that says what to do');
         }
+        // The kernel may have dropped the pages of the failed sync, so a later sync that succeeds proves nothing.
+        await t.hook('failsync', { on: 0 });
+        await client.refused('PRODUCE', put(log, batchOf('never')), 'LOG_STOPPED');
       } finally {
         t.disruptive = true;
         await t.hook('failsync', { on: 0 });

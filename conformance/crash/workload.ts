@@ -16,6 +16,17 @@ import type { FinalLog, LogHistory, Seen, Sending } from './history.ts';
 
 export type WriterKind = 'plain' | 'idempotent' | 'conditional';
 
+/** The smallest size, so that segments roll during a run. */
+export const SEGMENT_BYTES = 1n << 20n;
+
+/** The kinds of writers that the server supports. */
+export function writerKinds(t: Context): WriterKind[] {
+  const kinds: WriterKind[] = ['plain'];
+  if (t.has('idempotence')) kinds.push('idempotent');
+  if (t.has('conditional')) kinds.push('conditional');
+  return kinds;
+}
+
 interface Item {
   readonly mark: string;
   readonly count: number;
@@ -27,6 +38,9 @@ interface Item {
 /** Unanswered requests of one writer. */
 const IN_FLIGHT_MAX = 16;
 const RECORDS_MAX = 4;
+/** A writer pads its batches at this rate, so that it fills segments however fast the server is. */
+const PADDING_BYTES_PER_MS = 250;
+const PADDING_SIZE_MAX = 60_000;
 /** Between two attempts to connect. */
 const RECONNECT_MS = 50;
 const LINEARIZABLE = 1;
@@ -141,6 +155,7 @@ class Writer {
   private readonly name: string;
   private readonly random: Prng;
   private count = 0;
+  private paddedMs = performance.now();
   private seq = 0n;
   private producer: { id: bigint; epoch: number } | null = null;
   /** Batches to send again, in order. */
@@ -225,7 +240,9 @@ class Writer {
   private next(): Item {
     const mark = `${this.name}:${this.count++}`;
     const count = this.random.between(1, RECORDS_MAX);
-    const records = Array.from({ length: count }, (_, i) => ({ value: `${mark}#${i}` }));
+    const paddingSize = Math.min(PADDING_SIZE_MAX, Math.floor((performance.now() - this.paddedMs) * PADDING_BYTES_PER_MS));
+    this.paddedMs = performance.now();
+    const records = Array.from({ length: count }, (_, i) => ({ key: Buffer.alloc(i === 0 ? paddingSize : 0, mark), value: `${mark}#${i}` }));
     const producer = this.producer === null ? undefined : { ...this.producer, seq: this.seq++ };
     return { mark, count, batch: buildBatch({ records, producer }), expected: NONE };
   }

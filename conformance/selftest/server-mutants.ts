@@ -11,6 +11,7 @@ import { tableStartMutants } from './mutants/table-start.ts';
 import { logStateMutants } from './mutants/log-states.ts';
 import { groupMutants } from './mutants/groups/index.ts';
 import { listenerMutants } from './mutants/listener.ts';
+import { pipelinedMutants } from './mutants/pipelined.ts';
 import { restartMutants } from './mutants/restarts.ts';
 import { replicaMutants } from './mutants-replica.ts';
 import { jobMutants } from './mutants/jobs/index.ts';
@@ -34,6 +35,7 @@ export const patches: readonly Fault[] = [
   ...listenerMutants,
   ...boundaryMutants,
   ...restartMutants,
+  ...pipelinedMutants,
 ];
 
 /** The faults of the table, by the names that cases use: `srv:` and its own. */
@@ -47,6 +49,7 @@ const PLANTED: readonly [string, string][] = [
   ['srv:position-set-without-comparing', 'expected of a position is ignored'], ['srv:fence-ignored', 'the fence of a PRODUCE is ignored'],
   ['srv:damaged-body-served', 'a batch whose body is damaged on disk is sent'],
   ['srv:lease-answered-as-read', 'a leader answers linearizable reads without asking the others whether it still leads'],
+  ['srv:follower-acks-unsynced', 'a follower acks entries before it has synced them'],
   ['srv:far-is-near', 'a far address is taken for loopback'],
 ];
 

@@ -8,7 +8,7 @@ import { sizeOf, type StoredBatch } from './model.ts';
 import type { TrackedLog } from './tracked-log.ts';
 
 /** Bytes from here on stay as the client sent them (SL-BATCH-20). */
-const CLIENT_BYTES_FROM = 40;
+export const CLIENT_BYTES_FROM = 40;
 const PREV_TERM_TLV = CRITICAL | 3;
 /** This many bytes fit into any response. */
 const MIN_BYTES_MAX = 4_096;

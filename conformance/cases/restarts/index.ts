@@ -2,8 +2,8 @@
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import { damageCases } from './damage.ts';
+import { extraRounds, hardestCrash } from './rounds.ts';
 import { type Round, Sequence, type Writes } from './sequence.ts';
-import type { Ending } from './server.ts';
 import { CLEAN_STOP_SHAPES, CLOCK_SHAPES, SHAPES, TIMER_SHAPES } from './shapes.ts';
 import { stateCases } from './state.ts';
 
@@ -11,17 +11,9 @@ const define = area('durability', 'durability', ['hook:start', 'hook:stop']);
 
 const RULES =
   'DUR-1 DUR-8 DUR-9 DUR-12 FENCE-8 IDEM-19 LOG-4 LOG-23 LOG-24 LOG-27 LOG-38 BATCH-20 BATCH-25 READ-31';
-/** Each further round of --crash-rounds adds a random one to the sequence. */
-const DEFAULT_CRASH_ROUNDS = 3;
-/** More rounds could exceed the time limit of a case. */
-const CRASH_ROUNDS_MAX = 15;
 /** Many servers check their retention every few seconds. A slower one passes without having been tested. */
 const RETENTION_WAIT_MS = 5_500;
 const CLOCK_AHEAD_MS = 20_000;
-
-function hardestCrash(t: Context): Ending {
-  return t.target.hooks.has('powerloss') ? 'powerloss' : 'kill';
-}
 
 /** Crashes alternate with clean stops, because a checkpoint from a clean stop is stale after the next write. */
 function roundsWithCrashes(t: Context): Round[] {
@@ -34,7 +26,7 @@ function roundsWithCrashes(t: Context): Round[] {
     { writes: 'random, then shape', ending: 'stop' },
     { writes: 'random', ending: hardest, hasLoad: true },
   ];
-  for (let i = DEFAULT_CRASH_ROUNDS; i < Math.min(t.run.crashRounds, CRASH_ROUNDS_MAX); i++) {
+  for (let i = 0; i < extraRounds(t); i++) {
     const writes = t.random.pick<Writes>(['random', 'random', 'random, then shape', 'none']);
     rounds.push({ writes, ending: t.random.pick([hardest, 'kill', 'stop']), hasLoad: writes !== 'none' });
   }
@@ -80,7 +72,7 @@ export const restartCases = [
     {
       needs: ['hook:kill'],
       exclusive: true,
-      kills: ['srv:recovered-records-are-old', 'srv:interval-never-syncs'],
+      kills: ['srv:recovered-records-are-old', 'srv:interval-never-syncs', 'srv:roll-without-sync'],
     },
     async (t) => {
       const sequence = await Sequence.begin(t, TIMER_SHAPES, false);

@@ -163,7 +163,7 @@ export class Sequence {
 }
 
 /** Joins equal steps, and keeps the last ones. */
-function summarize(history: readonly string[]): string {
+export function summarize(history: readonly string[]): string {
   const runs: { step: string; count: number }[] = [];
   for (const step of history) {
     if (runs.at(-1)?.step === step) runs.at(-1)!.count++;

@@ -229,7 +229,13 @@ const VOLATILE_SHAPES = [2, 3].flatMap((durability) => {
     await populate(log);
     await log.raiseFence(1n);
   };
+  // The fence is synced in a later segment than the unsynced records before it.
+  const rollFirst = async (log: TrackedLog, visit: number): Promise<void> => {
+    if (visit === 0) await fill(log, 1.2);
+    await log.raiseFence(1n);
+  };
   return [
+    shape(`durability ${durability}, fenced in a new segment`, rollFirst, options),
     shape(`durability ${durability}`, appendLast, options),
     shape(`durability ${durability}, fenced`, fenceLast, options),
   ];
@@ -306,6 +312,11 @@ export const TIMER_SHAPES: readonly Shape[] = [
   ),
   shape('durability interval', appendSome, {
     settings: { durability: 2, interval_ms: 200 },
+    isFragile: true,
+  }),
+  // The periodic sync must not skip a segment that was closed since the last one.
+  shape('durability interval, several segments', (log) => fill(log, 2.2), {
+    settings: { durability: 2, interval_ms: 1_000 },
     isFragile: true,
   }),
 ];

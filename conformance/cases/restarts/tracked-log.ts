@@ -4,13 +4,16 @@
 import type { Context } from '../../engine/context.ts';
 import type { Prng } from '../../engine/prng.ts';
 import { tlv } from '../../wire/codec.ts';
-import { CRITICAL, type InputOf, NONE, type ResponseOf } from '../../wire/layouts.ts';
+import { CRITICAL, type InputOf, type LogEntry, NONE, type ResponseOf } from '../../wire/layouts.ts';
 import { describe, fetch, listLogs } from '../help.ts';
 import { smallBatch, withProducer } from './contents.ts';
 import { LogModel, type StoredBatch } from './model.ts';
 import type { RestartedServer } from './server.ts';
 
-type Ack = Pick<ResponseOf<'PRODUCE'>, 'base_offset' | 'next_offset' | 'append_time' | 'term' | 'durability'>;
+export type Ack = Pick<
+  ResponseOf<'PRODUCE'>,
+  'base_offset' | 'next_offset' | 'append_time' | 'term' | 'durability'
+>;
 
 export const MIB = 1 << 20;
 const FSYNC = 1;
@@ -58,13 +61,21 @@ export class TrackedLog {
       log: this.name,
     });
     if (!this.t.logs.includes(this.name)) this.t.logs.push(this.name);
-    this.#model = new LogModel(await describe(client, this.name));
+    this.storeCreation(await describe(client, this.name));
+  }
+
+  storeCreation(entry: LogEntry): void {
+    this.#model = new LogModel(entry);
     this.server.expectNewId('log_uid', this.model.settings.log_uid.toString('hex'));
   }
 
   async delete(): Promise<void> {
     this.history.push('delete');
     await this.server.client.ok('DELETE_LOG', { log: this.name });
+    this.storeDeletion();
+  }
+
+  storeDeletion(): void {
     [this.deleted, this.#model] = [this.model, null];
   }
 
@@ -97,7 +108,7 @@ export class TrackedLog {
     this.history.push('append');
     const input = this.#produceInput(bytes);
     const ack = (await this.server.attempt('PRODUCE', input)) ?? (await this.#findOrRetry(input));
-    this.#store(bytes, ack);
+    this.store(bytes, ack);
   }
 
   /** Appends the next batch of a producer. A known producer continues without INIT_PRODUCER. */
@@ -110,18 +121,22 @@ export class TrackedLog {
     const input = this.#produceInput(bytes);
     const ack = await this.server.attempt('PRODUCE', input);
     if (ack !== null) this.t.equal(ack.flags, 0, 'the flags of the ack of a new batch');
-    producer.batches.push(this.#store(bytes, ack ?? (await this.#findOrRetry(input))));
+    producer.batches.push(this.store(bytes, ack ?? (await this.#findOrRetry(input))));
   }
 
   async initProducer(name: string): Promise<void> {
     if (!this.t.has('idempotence') || this.isVolatile) return;
     this.history.push(`init producer ${shorten(name)}`);
-    const response = await this.server.client.ok('INIT_PRODUCER', { log: this.name, name });
+    this.storeProducer(name, await this.server.client.ok('INIT_PRODUCER', { log: this.name, name }));
+  }
+
+  /** `maySkipEpoch`: the outcome of the previous INIT_PRODUCER is unknown. */
+  storeProducer(name: string, response: ResponseOf<'INIT_PRODUCER'>, maySkipEpoch = false): void {
     const { producer_id: id, epoch, next_seq, window } = response;
     const known = this.model.producers.get(name);
     if (known === undefined) this.server.expectNewId('producer_id', String(id));
     const producer = known ?? { id, window, epoch: -1, firstSeq: 0, batches: [] };
-    producer.epoch++;
+    producer.epoch += maySkipEpoch && epoch === producer.epoch + 2 ? 2 : 1;
     producer.firstSeq = producer.batches.length;
     this.model.producers.set(name, producer);
     this.t.equal(
@@ -182,7 +197,8 @@ export class TrackedLog {
     return { base_offset: baseOffset, next_offset: nextOffset, append_time: appendTime, term, durability };
   }
 
-  #store(bytes: Buffer, { base_offset, next_offset, append_time, term, durability }: Ack): StoredBatch {
+  /** Checks an ack, and adds its batch to the model. */
+  store(bytes: Buffer, { base_offset, next_offset, append_time, term, durability }: Ack): StoredBatch {
     const { model, t } = this;
     const count = BigInt(bytes.readUInt32BE(48));
     t.equal(
