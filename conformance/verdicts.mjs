@@ -13,6 +13,7 @@ const OUT = 'build/conformance';
 const ALL = 'core, tls, idempotence, conditional, streaming, durability (L3), http, peer-refusal, origin, groups, jobs, schedules, idempotency, keys, outcomes, cron, schedule-ids, budget, append-id-check, attempts, follow-key, fair, job-search, compaction, table-start, prev-term';
 /** A run begins with its busiest part, and has cases there whose limits the protocol sets. So the next one begins this much later. */
 const APART_MS = 20_000;
+const CLUSTER_LEVEL = 'L4';
 const SMALLEST = '--smallest-limits';
 const cleanups = [];
 const children = new Set();
@@ -70,17 +71,18 @@ async function breakOff() {
   process.exit(1);
 }
 
-/** `wanted` null: that the profiles asked for are conformant is enough. */
+/** `wanted` null: the profile cluster must reach its highest level. */
 async function verdict(name, file, wanted, ...argv) {
   const report = (kind) => `${kind}=${OUT}/${file}.${kind === 'junit' ? 'xml' : kind}`;
   const target = await argv.shift()();
   const made = await run(name, process.execPath, ['dist/conformance.mjs', 'run', '--target', target, '--timeout-scale', '2', '--quiet', '--report', ['json', 'junit', 'html'].map(report).join(','), ...argv]);
-  const { cases, verdict: got, seconds } = made.code === 2 ? { cases: [], verdict: '', seconds: 0 } : JSON.parse(readFileSync(`${OUT}/${file}.json`, 'utf8'));
+  const { cases, summary, verdict: got, seconds } = made.code === 2 ? { cases: [], summary: [], verdict: '', seconds: 0 } : JSON.parse(readFileSync(`${OUT}/${file}.json`, 'utf8'));
   const passed = cases.filter(({ status }) => status === 'pass' || status === 'info').length;
   const bad = cases.filter(({ status }) => ['fail', 'flaky', 'error', 'xpass', 'warn'].includes(status));
-  const isRight = made.code === 0 && (wanted === null || got.startsWith(`sidelog 1.1: ${wanted}; suite `));
-  console.log(`${name}: ${got || (isRight ? 'conformant' : 'no verdict')} (${passed} cases, ${seconds.toFixed(0)} s)`);
-  if (!isRight) console.log(`  wanted: ${wanted ?? 'conformant'}\n${made.output.replace(/^/gm, '  ')}`);
+  const clusterLevel = summary.find(({ profile }) => profile === 'cluster')?.level;
+  const isRight = made.code === 0 && (wanted === null ? clusterLevel === CLUSTER_LEVEL : got.startsWith(`sidelog 1.1: ${wanted}; suite `));
+  console.log(`${name}: ${got || (isRight ? `cluster (${clusterLevel})` : 'no verdict')} (${passed} cases, ${seconds.toFixed(0)} s)`);
+  if (!isRight) console.log(`  wanted: ${wanted ?? `cluster (${CLUSTER_LEVEL})`}\n${made.output.replace(/^/gm, '  ')}`);
   return { passed, failed: Math.max(bad.length, isRight ? 0 : 1) };
 }
 
@@ -107,8 +109,8 @@ try {
   ] : [
     () => verdict('our server, plaintext, with power loss', 'plaintext', ALL, () => ownServer('--test-build')),
     () => verdict('our server, the shipped file, TLS', 'tls', ALL.replace('L3', 'L2'), () => ownServer(), '--transport', 'tls'),
-    () => verdict('the second implementation', 'second', 'core, streaming, peer-refusal', secondServer),
     () => verdict('three of our servers', 'cluster', null, () => ownServer('--test-build', '--cluster'), '--profile', 'cluster'),
+    () => verdict('the second implementation', 'second', 'core, streaming, peer-refusal', secondServer),
     ...(process.argv.includes('--selftest') ? [mutants] : []),
   ]).map((begin, i) => delay(i * APART_MS).then(begin)));
 } finally {

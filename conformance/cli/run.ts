@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { execute } from '../engine/execute.ts';
 import type { Level } from '../engine/case.ts';
 import { PROFILES, matches } from '../engine/case.ts';
+import { outcomeOf } from '../engine/levels.ts';
 import type { Report } from '../engine/result.ts';
 import { cases } from '../engine/suite.ts';
 import { loadTarget } from '../engine/target.ts';
@@ -51,7 +52,7 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
     onResult: (result) => {
       if (!args.flag('quiet') || result.status !== 'pass') tap.result(result);
     },
-    repro: (id) => `node conformance.mjs run --target ${where} --transport ${transport} --case ${id} --seed ${seed}${scale === 1 ? '' : ` --timeout-scale ${scale}`}`,
+    repro: (id) => `node ${process.argv[1]} run --target ${where} --transport ${transport} --case ${id} --seed ${seed}${scale === 1 ? '' : ` --timeout-scale ${scale}`}`,
   });
   tap.end();
   tap.comment(conclusion(report));
@@ -60,9 +61,10 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
 }
 
 function conclusion(report: Report): string {
-  const lines = report.summary.map(({ profile, must, conformant, why }) => {
+  const lines = report.summary.map((summary) => {
+    const { profile, must } = summary;
     const counts = Object.entries(must).map(([status, n]) => `${n} ${status}`).join(', ');
-    return `${profile.padEnd(12)} ${conformant ? 'conformant' : why}${counts ? ` (MUST: ${counts})` : ''}`;
+    return `${profile.padEnd(12)} ${outcomeOf(summary)}${counts ? ` (MUST: ${counts})` : ''}`;
   });
   const last = report.cases.length === 0 ? `unreachable: ${report.server}` : (report.verdict || `no verdict: ${noVerdict(report)}`);
   return [...lines, `${report.seconds.toFixed(1)} s, exit ${report.exitCode}`, last].join('\n');

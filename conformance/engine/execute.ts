@@ -40,7 +40,7 @@ export async function execute(target: Target, cases: readonly Case[], options: E
   return {
     suite: SUITE_VERSION, protocol: PROTOCOL_VERSION, seed: options.seed, node: process.version, started: new Date(began).toISOString(),
     seconds: (Date.now() - began) / 1000, transport: options.transport, target: target.redacted, targetName: target.name,
-    targetSha256: target.sha256, server: unreachable ?? server, cases: results, summary, verdict: verdict(summary, results),
+    targetSha256: target.sha256, server: unreachable ?? server, cases: results, summary, verdict: verdict(summary),
     uncoveredReqs: requirements
       .filter(({ id, binds }) => binds === 'server' && covered.get(id)!.length === 0).map(({ id }) => id),
     exitCode: unreachable !== null ? EXIT.harness : exitCode(results, summary, options.filter),

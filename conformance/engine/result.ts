@@ -1,5 +1,6 @@
 // What a run found, as data: the JSON report is exactly this, the other reports are made from it.
 import type { Level, Status } from './case.ts';
+import type { Scope } from './levels.ts';
 import type { Trace } from '../net/trace.ts';
 
 export interface CaseResult {
@@ -29,7 +30,7 @@ export interface Counts {
   [status: string]: number;
 }
 
-export interface ProfileSummary {
+export interface ProfileSummary extends Scope {
   readonly profile: string;
   readonly must: Counts;
   readonly should: Counts;

@@ -155,6 +155,6 @@ function finish(it: Case, result: CaseResult, options: RunOptions): CaseResult {
   } else if (status === 'pass') {
     if (listed(options.knownFailing)) status = 'xpass';
     else if (level === 'may') status = 'info';
-  } else if (status === 'flaky' && listed(options.knownFlaky)) status = 'warn';
+  } else if (status === 'flaky' && listed(options.knownFlaky)) status = 'xfail';
   return { ...result, status };
 }

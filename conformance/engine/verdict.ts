@@ -1,5 +1,6 @@
 // From results to a verdict: per profile, in one line, and as an exit code.
 import { PROFILES } from './case.ts';
+import { scopeOf } from './levels.ts';
 import type { CaseResult, Counts, ProfileSummary, RunFilter } from './result.ts';
 import { PROTOCOL_VERSION, SUITE_VERSION } from './suite.ts';
 
@@ -7,8 +8,8 @@ export const EXIT = { conformant: 0, failures: 1, usage: 2, harness: 3, stale: 4
 
 /** A skip for one of these leaves a profile conformant: the capability is not part of it. */
 const FREE_CAPABILITIES = [/^feature:/, /^absent:/, /^limit:/, /^far$/, /^pid$/, /^several-nodes$/, /^tls$/, /^plaintext$/, /^auth$/, /^roles$/, /^replica$/];
-/** Hooks without which the profile durability has not been looked at. */
-const DURABILITY_HOOKS = new Set(['hook:stop', 'hook:start', 'hook:kill']);
+/** Without these, the profile durability has not been tested. */
+const DURABILITY_NEEDS = new Set(['hook:stop', 'hook:start', 'hook:kill', 'single-node']);
 const BAD = ['fail', 'flaky', 'error', 'xfail', 'xpass'];
 
 export function summarize(results: readonly CaseResult[], features: ReadonlyMap<string, boolean>): ProfileSummary[] {
@@ -23,6 +24,7 @@ export function summarize(results: readonly CaseResult[], features: ReadonlyMap<
       may: count(own.filter((result) => result.level === 'may')),
       conformant: why === null,
       why: why ?? '',
+      ...(why === null ? scopeOf(profile, must) : {}),
     };
   }).filter((summary) => results.some((result) => result.profile === summary.profile));
 }
@@ -41,7 +43,7 @@ function whyNot(profile: string, must: readonly CaseResult[], features: Readonly
 }
 
 function isFree(profile: string, capability: string): boolean {
-  if (profile === 'durability') return !DURABILITY_HOOKS.has(capability);
+  if (profile === 'durability') return !DURABILITY_NEEDS.has(capability);
   if (capability === 'guest') return profile !== 'auth';
   return FREE_CAPABILITIES.some((free) => free.test(capability)) || capability.startsWith('hook:');
 }
@@ -53,18 +55,11 @@ export function count(results: readonly CaseResult[]): Counts {
 }
 
 /** `sidelog 1.1: core, tls; suite 0.10.0`, or empty when core is not conformant. */
-export function verdict(summary: readonly ProfileSummary[], results: readonly CaseResult[]): string {
-  const good = summary.filter((profile) => profile.conformant).map((profile) => profile.profile);
-  if (!good.includes('core')) return '';
-  const names = good.map((profile) => (profile === 'durability' ? durabilityLevel(results) : profile));
+export function verdict(summary: readonly ProfileSummary[]): string {
+  const good = summary.filter(({ conformant }) => conformant);
+  if (!good.some(({ profile }) => profile === 'core')) return '';
+  const names = good.map(({ profile, level }) => (level === undefined ? profile : `${profile} (${level})`));
   return `sidelog ${PROTOCOL_VERSION}: ${names.join(', ')}; suite ${SUITE_VERSION}`;
-}
-
-/** L1 restart, L2 kill -9, L3 loss of power: as far as there were hooks to try it. */
-function durabilityLevel(results: readonly CaseResult[]): string {
-  const passed = (id: string): boolean => results.some((result) => result.id === id && result.status === 'pass');
-  const level = passed('durability/acked-after-powerloss') ? 'L3' : passed('durability/acked-after-kill') ? 'L2' : 'L1';
-  return `durability (${level})`;
 }
 
 /** Whoever asks for profiles, and not for single cases, wants to hear when one of them is not conformant, whatever the reason. */

@@ -1,5 +1,6 @@
 // The report as one HTML file, without scripts or anything to load, for a reader who has never seen
 // the suite: verdict, what it means, a matrix, and every failure with the sentence it breaks.
+import { outcomeOf } from '../engine/levels.ts';
 import type { CaseResult, Report } from '../engine/result.ts';
 import { requirement } from '../engine/suite.ts';
 import { traceLines } from './decode.ts';
@@ -14,7 +15,7 @@ const MEANING: Readonly<Record<string, string>> = {
   info: 'a MAY: noted, not judged',
   skip: 'could not be tried: the target lacks a capability, named beside it',
   error: 'the suite could not do its work (network, hook, or a bug of the suite)',
-  xfail: 'failed, as listed in --known-failing',
+  xfail: 'failed, as listed in --known-failing or --known-flaky',
   xpass: 'listed in --known-failing, but passed: the list is stale',
   flaky: 'did not do the same twice: not conformant',
   inconclusive: 'could not be decided in three attempts, for the reason beside it',
@@ -78,8 +79,8 @@ function sentenceCount({ cases }: Report): string {
 function profiles(report: Findings): string {
   const text = (counts: Record<string, number>): string => Object.entries(counts).map(([status, n]) => `<span class="${status}">${n} ${status}</span>`).join(' ');
   const hasShould = report.summary.some(({ should }) => Object.keys(should).length > 0);
-  const rows = report.summary.map(({ profile, must, should, conformant, why }) =>
-    `<tr><td><b>${esc(profile)}</b></td><td>${conformant ? '<span class="pass">conformant</span>' : esc(why)}</td><td>${text(must)}</td>${hasShould ? `<td>${text(should)}</td>` : ''}</tr>`);
+  const rows = report.summary.map(({ profile, must, should, ...outcome }) =>
+    `<tr><td><b>${esc(profile)}</b></td><td><span${outcome.conformant ? ' class="pass"' : ''}>${esc(outcomeOf(outcome))}</span></td><td>${text(must)}</td>${hasShould ? `<td>${text(should)}</td>` : ''}</tr>`);
   return `<table><tr><th>profile</th><th>result</th><th>MUST cases</th>${hasShould ? '<th>SHOULD cases</th>' : ''}</tr>${rows.join('')}</table>`;
 }
 

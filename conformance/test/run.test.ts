@@ -41,7 +41,7 @@ test('a rerun that differs is flaky, never a pass, and not conformant', async ()
   const report = await runFakes([fakeCase('wavers', wavers())]);
   assert.equal([statuses(report), report.exitCode, report.verdict], [{ wavers: 'flaky' }, 1, '']);
   const listed = await runFakes([fakeCase('wavers', wavers())], { knownFlaky: ['fake/*'] });
-  assert.equal([statuses(listed), listed.exitCode], [{ wavers: 'warn' }, 0]);
+  assert.equal([statuses(listed), listed.exitCode, listed.verdict], [{ wavers: 'xfail' }, 0, '']);
 });
 
 test('what is listed as known to fail does not fail the run, but takes the verdict', async () => {
