@@ -25,7 +25,7 @@ const USAGE = `sidelog conformance suite ${SUITE_VERSION}
   list [--json|--md]                   all cases
   explain CASE                         what a case does, and the sentences it holds a server to
   coverage [--json]                    requirement by requirement, the cases that cover it
-  init [FILE] [--force]                writes a target.json to fill in, and hooks; init --schema prints its JSON schema
+  init [FILE] [--cluster] [--force]    writes a target.json to fill in, and hooks; init --schema prints its JSON schema
   vectors --out DIR                    writes the golden vectors
   check-vectors [--only WORD] -- CMD   checks a codec over JSON lines, without a server
   mock [--script FILE] [--port N]      a scriptable fake server, to test clients with; mock --help

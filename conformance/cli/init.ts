@@ -1,8 +1,10 @@
 // `init`: writes a target.json to fill in, and a target.sh with the hooks that it names.
 import { chmodSync, existsSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import schema from '../target.schema.json';
 import { UsageError, parseArgs, write } from './args.ts';
+import { CLUSTER_SCRIPT, CLUSTER_TARGET } from './init-cluster.ts';
+import { READY_FUNCTION } from './init-ready.ts';
 
 const TEMPLATE = {
   schema: 'sidelog-target/1',
@@ -34,14 +36,7 @@ serve() {
   exec my-server --port "$PORT" --data "$DATA"
 }
 
-# Waits until the port takes a connection.
-ready() {
-  node -e 'const { connect } = require("net"), end = Date.now() + 10000;
-    (function dial() {
-      connect(+process.argv[1], "127.0.0.1").on("connect", () => process.exit(0))
-        .on("error", () => (Date.now() < end ? setTimeout(dial, 50) : process.exit(1)));
-    })()' "$PORT"
-}
+${READY_FUNCTION}
 
 # Waits until the process is gone, for 20 s.
 gone() {
@@ -54,7 +49,7 @@ case "$1" in
   start)
     (serve) >target.log 2>&1 &
     echo $! >target.pid
-    ready || { echo "no connection on port $PORT; see target.log" >&2; exit 1; }
+    ready 127.0.0.1 "$PORT" || { echo "the server is not ready on port $PORT; see target.log" >&2; exit 1; }
     echo "{\\"pid\\": $(cat target.pid), \\"port\\": $PORT}" ;;
   stop) kill -TERM "$(cat target.pid)" && gone "$(cat target.pid)" ;;
   kill) kill -KILL "$(cat target.pid)" && gone "$(cat target.pid)" ;;
@@ -64,7 +59,7 @@ esac
 `;
 
 export async function initCommand(argv: readonly string[]): Promise<number> {
-  const args = parseArgs(argv, [], ['force', 'schema'], 1);
+  const args = parseArgs(argv, [], ['force', 'schema', 'cluster'], 1);
   if (args.flag('schema')) {
     process.stdout.write(`${JSON.stringify(schema, null, 2)}\n`);
     return 0;
@@ -72,14 +67,19 @@ export async function initCommand(argv: readonly string[]): Promise<number> {
   const file = args.words[0] ?? 'target.json';
   const script = join(dirname(file), 'target.sh');
   for (const path of [file, script]) if (existsSync(path) && !args.flag('force')) throw new UsageError(`${path} is there already; --force overwrites it`);
-  write(() => writeFileSync(file, `${JSON.stringify(TEMPLATE, null, 2)}\n`));
-  write(() => writeFileSync(script, SCRIPT));
+  const isCluster = args.flag('cluster');
+  write(() => writeFileSync(file, `${JSON.stringify({ ...TEMPLATE, ...(isCluster ? CLUSTER_TARGET : {}) }, null, 2)}\n`));
+  write(() => writeFileSync(script, isCluster ? CLUSTER_SCRIPT : SCRIPT));
   chmodSync(script, 0o755);
+  const command = script.includes('/') ? script : `./${script}`;
+  // The cluster's script runs the suite in the script's directory.
+  const steps = isCluster
+    ? `${command} run node ${process.argv[1]} run --target ${basename(file)} --profile cluster --report html=report.html`
+    : `${command} start\n  node ${process.argv[1]} run --target ${file} --report html=report.html`;
   process.stdout.write(`${file}: where the server is and what it has; what is not said there is found out
 ${script}: starts and stops it; put your server's command into serve()
 Then:
-  ${script.includes('/') ? script : `./${script}`} start
-  node conformance.mjs run --target ${file} --report html=report.html
+  ${steps}
 `);
   return 0;
 }

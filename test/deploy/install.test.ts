@@ -49,6 +49,7 @@ function installsEverywhere(source) {
   writeFileSync(join(app, 'package.json'), '{}');
   execute(app, 'npm', 'install', source);
   assert.is(execute(app, 'node_modules/.bin/sidelog', '--version'), version);
+  assert.is(execute(app, 'node_modules/.bin/sidelog-conformance', '--version'), version);
   const program = 'import { connect } from "sidelog"; console.log(typeof connect)';
   assert.is(execute(app, process.execPath, '--input-type=module', '--eval', program), 'function');
   assert.ok(existsSync(join(app, 'node_modules/sidelog/dist/types/index.d.mts')));

@@ -6,6 +6,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { chart } from './artifacts/chart.mjs';
+import { conformanceSuite } from './artifacts/conformance-suite.mjs';
 import { executable } from './artifacts/executable.mjs';
 import { goModule } from './artifacts/go-module.mjs';
 import { npmPackage } from './artifacts/npm-package.mjs';
@@ -33,11 +34,11 @@ import { ROOT, run } from './commands.mjs';
 
 const DESTINATION = join(ROOT, 'build/release');
 /** The npm package comes first, because the libraries are tried against its server. */
-const ARTIFACTS = [npmPackage, wheel, goModule, executable, chart, site];
+const ARTIFACTS = [npmPackage, wheel, goModule, executable, conformanceSuite, chart, site];
 const USAGE = `usage: npm run release
 
-Builds the current commit's npm package, wheel, Go module, executable, chart and site in build/release/.
-It needs git, tar, Python 3.15 with venv, Go, and access to their package registries.`;
+Builds the current commit's npm package, wheel, Go module, executable, conformance suite, chart and site in
+build/release/. It needs git, tar, Python 3.15 with venv, Go, and access to their package registries.`;
 
 /** @returns {void} */
 function warnUnlessChecked() {

@@ -17,6 +17,7 @@ export const npmPackage = {
     writeFileSync(join(folder, 'package.json'), '{ "private": true }');
     run(folder, ['npm', 'install', '--offline', '--no-audit', '--no-fund', file]);
     assert.equal(run(folder, [server, '--version']), version);
+    assert.equal(run(folder, [`${server}-conformance`, '--version']), version);
     assert.equal(run(folder, [process.execPath, '-p', 'typeof require("sidelog").connect']), 'function');
     await withServer(folder, server, (variables) => {
       assert.equal(run(folder, [process.execPath, 'task.mjs'], variables), '42');
