@@ -77,12 +77,7 @@ const seededFaults = [
     'if err := checkOffset(offset); err != nil {',
     'if BUG { offset = max(offset, p.terms.end) }; $&',
   ),
-  at('position')(
-    'mismatch-adopted',
-    'seeded/positions',
-    'if !isOwn {',
-    'if !isOwn && !BUG {',
-  ),
+  at('position')('mismatch-adopted', 'seeded/positions', 'if !isOwn {', 'if !isOwn && !BUG {'),
   at('work')(
     'token-cached-by-offset',
     'seeded/workers',
