@@ -36,7 +36,7 @@ node are lost. Each log gets a new log_uid, so that clients notice.`,
       process.stderr.write(`sidelog: LOSS ACCEPTED, and noted in ${file}: what only the other nodes had is gone. Start them only with empty directories\n`);
     }
     if (others.length > 0) {
-      const effect = 'they stop serving once the recovered node starts at its old address, and what only they have is in no cluster';
+      const effect = 'they stop serving once the recovered node starts at its old address, and the recovered cluster lacks the records that only they have';
       const advice = 'To read this directory beside a running cluster, start it at another address';
       process.stderr.write(`sidelog: if ${others.join(', ')} still run, ${effect}. ${advice}\n`);
     }

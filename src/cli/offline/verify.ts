@@ -105,8 +105,11 @@ async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBuc
   const open = findings.filter(({ settled }) => !settled).length;
   if (values['json'] === true) printJson({ ok: open === 0, dataDir: disk.root, findings, accepted, logs: checks.map(summary) });
   else if (manifest === null) await say(open === 0 ? verdictOf(findings) : `findings: ${open}`);
-  else if (open === 0) await say(`the backup of ${manifest.time} is complete, and every checksum holds`);
-  else await say(`findings: ${open}; ${alternativeTo(manifest)}, or run "sidelog restore FOLDER --accept-loss"`);
+  else if (open === 0) {
+    const hasDamage = findings.some(({ kind }) => kind === 'damage');
+    const verdict = hasDamage ? 'the damage above is a loss that was accepted before' : 'every checksum holds';
+    await say(`the backup of ${manifest.time} is complete, and ${verdict}`);
+  } else await say(`findings: ${open}; ${alternativeTo(manifest)}, or run "sidelog restore FOLDER --accept-loss"`);
   return open === 0 ? Exit.ok : Exit.failed;
 }
 

@@ -114,6 +114,8 @@ export class Space implements Room {
   get reason(): string {
     if (!this.full) return '';
     const shortage = this.#shortage;
+    const isForCopies = this.#lacksBytes && this.freeBytes + this.copyReserveBytes >= this.#keptBytes + this.#options.maxBatchBytes;
+    if (isForCopies) return 'the disk is nearly full, and the rest is reserved for the copies of a compacted log';
     if (shortage === null || this.#lacksBytes) return 'the disk is nearly full';
     if (shortage.code === 'ENOSPC' && this.#freeFiles <= 0) return 'the file system takes no more files (it has no free inodes): remove some';
     return explainCode(shortage.code);

@@ -30,7 +30,7 @@ export async function waitForMirror(
   if (!readiness) throw refusal(`this server has no --mirror for ${log}: run the command at the standby`);
   if (readiness.isHeld) throw refusal(`${log} cannot get everything from its source: ${readiness.lacks}`);
   if (readiness.lacks !== '')
-    return { lacks: `${log} lacks a part of its source: ${readiness.lacks}`, warnings: [] };
+    return { lacks: `${log} is not known to have everything: ${readiness.lacks}`, warnings: [] };
   if (descriptor.settings.partitionCount !== undefined) return waitForPartitions(service, replica, sinceMs);
   return { lacks: '', warnings: omissionsOf(replica) };
 }

@@ -121,6 +121,18 @@ test('a backup that still runs is left alone, and can be repeated once it is kil
   await exits(0, ['verify', '--data-dir', folder]);
 });
 
+test('verify names an accepted loss in a backup', async () => {
+  const { dataDir } = await newBackup();
+  const backup = fresh();
+  damageBatch(dataDir, 'default', 'first', 'body');
+  await exits(0, ['verify', '--data-dir', dataDir, '--accept-loss']);
+  await exits(0, ['backup', backup, '--data-dir', dataDir]);
+  assert.match(
+    await exits(0, ['verify', '--data-dir', backup]),
+    /is complete, and the damage above is a loss/,
+  );
+});
+
 test('verify passes a backup exactly if restore accepts it, and never changes it', async () => {
   const { backup } = await newBackup();
   const changedMs = lstatSync(backup).mtimeMs;

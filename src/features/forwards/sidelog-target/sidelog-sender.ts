@@ -270,6 +270,7 @@ export class SidelogSender implements Sender {
 function twoLogs(forward: string, cursor: number): string {
   return (
     `two logs share one identity: the upstream has other records up to offset ${cursor} under this origin, ` +
-    `as when a data directory was copied. To continue from here, run "sidelog forward new-origin ${forward}"`
+    `as when a data directory was copied. To continue from here, run "sidelog forward new-origin ${forward}"; ` +
+    'records that the copy had not sent yet may then arrive twice'
   );
 }
