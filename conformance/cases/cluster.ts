@@ -20,7 +20,7 @@ const NO_FORWARD = 1;
 const LINEARIZABLE = 1;
 /** From here on a batch is stored as it was sent. */
 const UNCHANGED_FROM = 40;
-const BLACKOUT_SYNC_MS = 400;
+const BLACKOUT_SYNC_MS = 700;
 
 /** Demands that a client reaches this node at the address that it was told. */
 async function reached(t: Context, address: string, node: string): Promise<Client> {
@@ -99,7 +99,7 @@ async function writtenDuring(t: Context, nodes: Nodes, change: (led: Led) => Pro
 }
 
 /** The crash kit with clients at all nodes. */
-async function history(t: Context, nodes: Nodes, trouble: (victim: NodeEndpoint) => Promise<void>, rounds = t.run.crashRounds): Promise<void> {
+async function history(t: Context, nodes: Nodes, trouble: (victim: NodeEndpoint, led: Led) => Promise<void>, rounds = t.run.crashRounds): Promise<void> {
   t.disruptive = true;
   const setup = await nodes.at(nodes.all[0]!);
   const run = new CrashRun(t, () => t.random.pick(nodes.up));
@@ -109,8 +109,8 @@ async function history(t: Context, nodes: Nodes, trouble: (victim: NodeEndpoint)
   }
   for (let round = 0; round < rounds; round++) {
     await t.pause(t.random.between(300, 900));
-    const { leader, others } = await nodes.led(t.random.pick(run.histories).log);
-    await trouble(t.random.below(3) === 0 ? others[0]! : leader);
+    const led = await nodes.led(t.random.pick(run.histories).log);
+    await trouble(t.random.below(3) === 0 ? led.others[0]! : led.leader, led);
   }
   await nodes.mend();
   await run.finish();
@@ -127,15 +127,20 @@ async function restarted(t: Context, nodes: Nodes, victim: NodeEndpoint, how: 's
   await nodes.start(victim);
 }
 
-/** A slow sync keeps the followers' newest records unsynced, which exposes a follower that acks them too early. */
-async function blackout(t: Context, nodes: Nodes): Promise<void> {
+/**
+ * The followers sync slowly, and elect a leader before the old one is back. A record that they acked before their sync
+ * is then lost, although the old leader has it.
+ */
+async function blackout(t: Context, nodes: Nodes, { log, leader, others }: Led): Promise<void> {
   if (t.target.hooks.has('slowsync')) {
-    await Promise.all(nodes.all.map(({ node }) => t.hook('slowsync', { node, ms: BLACKOUT_SYNC_MS })));
+    await Promise.all(others.map(({ node }) => t.hook('slowsync', { node, ms: BLACKOUT_SYNC_MS })));
     await t.pause(2 * BLACKOUT_SYNC_MS);
   }
   await Promise.all(nodes.all.map((node) => nodes.end(node, 'powerloss')));
   await t.repair();
-  await Promise.all(nodes.all.map((node) => nodes.start(node)));
+  await Promise.all(others.map((node) => nodes.start(node)));
+  await nodes.led(log);
+  await nodes.start(leader);
 }
 
 async function held(t: Context, nodes: Nodes, victim: NodeEndpoint, how: 'pause' | 'partition'): Promise<void> {
@@ -397,7 +402,7 @@ const changing = [
     { needs: ['hook:partition', 'hook:heal'], exclusive: true, kills: ['status-after-effect'] }, (t, nodes) => history(t, nodes, (victim) => held(t, nodes, victim, 'partition'))),
   clusterCase('history-blackout', 'Acked records survive when all nodes lose power at once, under load.', 'CLUS-20 DUR-3',
     { needs: ['hook:powerloss', 'hook:start'], exclusive: true, kills: ['srv:follower-acks-unsynced'] },
-    (t, nodes) => history(t, nodes, () => blackout(t, nodes), Math.ceil(t.run.crashRounds / 3))),
+    (t, nodes) => history(t, nodes, (_victim, led) => blackout(t, nodes, led), Math.ceil(t.run.crashRounds / 3))),
 ];
 
 export const clusterCases = [...asking, ...changing];
