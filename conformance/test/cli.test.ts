@@ -92,7 +92,7 @@ test('0 for what passes, 1 for what fails, 0 and 4 for what is listed as known t
   const fails = await run('--case', 'session/ping', '--case', 'frame/length-below-8', '--report', 'html=one.html');
   assert.is(fails.code, 1);
   const again = /reproduce: "(.*)"/.exec(fails.out)![1]!;
-  assert.match(again, /^node conformance\.mjs run --target 127\.0\.0\.1:\d+ --transport plain --case frame\/length-below-8 --seed \d+ --timeout-scale 0\.2$/);
+  assert.match(again, /^node \S*conformance\.mjs run --target 127\.0\.0\.1:\d+ --transport plain --case frame\/length-below-8 --seed \d+ --timeout-scale 0\.2$/);
   assert.is((await suiteOf(...again.split(' ').slice(2))).code, 1, 'the command that is printed fails again');
   writeFileSync(file('known.txt'), '# our own\nframe/length-below-8   # no GOAWAY yet\n');
   assert.is((await run('--case', 'session/ping', '--case', 'frame/length-below-8', '--known-failing', '@known.txt')).code, 0);

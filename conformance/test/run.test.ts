@@ -112,7 +112,7 @@ test('a server that dies under a case does not pass it', async () => {
     const client = await t.ready();
     client.request('REMOVE_NODE', { node: 'all' });
     await client.conn.untilEnded();
-  })], { reruns: 0 }, [{ on: 'REMOVE_NODE', close: 'reset' }, { on: 'PING', close: 'reset' }]);
+  }, { needs: ['absent:remove-node'] })], { reruns: 0 }, [{ on: 'REMOVE_NODE', close: 'reset' }, { on: 'PING', close: 'reset' }]);
   assert.equal(statuses(report), { deadly: 'fail' });
   assert.is(report.cases[0]!.reason, 'after the case');
 });
