@@ -878,6 +878,8 @@ export const AREAS = {
     steps: [
       'conformance',
       'clients',
+      'client-seeds',
+      'conformance-optional',
       'extension-mutants',
       'conformance-mutants',
       'conformance-smallest-limits',
