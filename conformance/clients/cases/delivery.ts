@@ -31,6 +31,8 @@ const CREDIT_MAX = 16 << 20;
 /** A reader that pauses for 10 ms between polls stays below this. */
 const POLLS_MAX = 50;
 const POLLING_MS = 400;
+/** A client need not answer a PING while a frame is incomplete. */
+const SPLIT_PAUSE_MS_MAX = 200;
 
 /** A large batch with one small record, so that the adapter's response stays small. */
 function paddedBatch(): Buffer {
@@ -57,7 +59,31 @@ async function readsAll(t: ClientContext, log: string, from: number, values: str
   }
 }
 
+/** Splits each response to a read, so that the client must assemble it from two socket reads. */
+function splitResponses(t: ClientContext): void {
+  let [queue, pingId] = [Promise.resolve(), 0];
+  t.server.on(READS, (request) => {
+    const { connection } = request;
+    request.serveThrough((frame, send) => {
+      const id = ++pingId;
+      const isRead = (): boolean => connection.pongs.has(id) || connection.endedBy !== null;
+      const pause = (): Promise<unknown> => t.journal.within(SPLIT_PAUSE_MS_MAX, isRead);
+      queue = queue
+        .then(() => connection.splitAfterPing(id, frame.length >> 1, () => send(frame), pause))
+        .catch((error: Error) => t.journal.fail(error));
+    });
+  });
+}
+
 const pageCases = [
+  define('split-frames', 'CLIENT-27', 'A later frame does not overwrite earlier records.', async (t) => {
+    // The frames have the same size, so each fits into a buffer that the previous one has used.
+    for (const value of 'abcdef') fill(t, [batchOf(value)]);
+    t.server.history.pageBatchesMax = 1;
+    splitResponses(t);
+    await t.connect();
+    await readsAll(t, LOG, 0, 'abcdef');
+  }),
   define('short-pages', 'CLIENT-27', 'A short response is not the end of the log.', async (t) => {
     const packed = buildBatch({ records: [{ value: 'e' }, { value: 'f' }], compression: GZIP });
     fill(t, [batchOf('a', 'b', 'c'), batchOf('d'), packed, batchOf('g', 'h'), batchOf('i')]);

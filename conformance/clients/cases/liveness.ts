@@ -1,9 +1,11 @@
 // Telling a dead server from a slow one. These cases wait for the protocol's own timers.
 import { Skip } from '../../engine/failure.ts';
 import { batchOf } from '../../wire/batch.ts';
+import type { Adapter } from '../adapter.ts';
 import { clientArea } from '../case.ts';
 import type { ClientContext } from '../context.ts';
-import { APPENDS, LOG } from '../context.ts';
+import { APPENDS, LOG, START_MS } from '../context.ts';
+import type { Connection } from '../server/connection.ts';
 import type { Request } from '../server/request.ts';
 import { fill, storedOnceOrUnknown } from './help.ts';
 import { FOUR, followTwo, READS, resumed, seen, waitingAt } from './reading.ts';
@@ -13,6 +15,7 @@ const define = clientArea('session');
 const IDLE_MS = 5_000;
 const IDLE_NEVER = 0xffff_ffff;
 const DEFAULT_TIMEOUT_MS = 30_000;
+const HANDSHAKE_MS_MAX = 30_000;
 const MARGIN_MS = 10_000;
 const WAIT_MS_MAX = 120_000;
 
@@ -78,6 +81,33 @@ async function leavesSilentRead(t: ClientContext, isSecondConnection: boolean): 
   await givesUp(t, waiting, n);
   const answer = await t.answer(n);
   if (answer.error === undefined) t.equal(seen(answer), FOUR, 'the records');
+}
+
+/** The first connection to the client's only address gets no response. The client must close or replace it. */
+async function leavesSilentHandshake(
+  t: ClientContext,
+  adapter: Adapter,
+  node: string,
+  step: string,
+): Promise<void> {
+  const connections = (): Connection[] => t.server.connections.filter((one) => one.node === node);
+  const connect = adapter.send('connect', { addresses: [node] });
+  const hasFailed = (n: number): boolean => adapter.answers.get(n)?.error !== undefined;
+  const append = (): number => adapter.send('append', { log: LOG, value: 'x' });
+  // A library may connect only for a request. After a timeout it may also keep the socket until the next request.
+  t.journal.whenever(
+    () => adapter.answers.has(connect) && !hasFailed(connect),
+    () => {
+      const first = append();
+      t.journal.whenever(() => hasFailed(first), append);
+    },
+  );
+  const silent = await t.journal.until('a connection', START_MS * t.settings.scale, () => connections()[0]);
+  await t.journal.until(
+    `the client to abandon a connection without a response to its ${step}`,
+    HANDSHAKE_MS_MAX + t.patienceMs,
+    () => silent.endedBy !== null || connections().length > 1 || hasFailed(connect),
+  );
 }
 
 export const livenessCases = [
@@ -146,6 +176,28 @@ export const livenessCases = [
       await succeeds(t.send('connect', { addresses }));
       await succeeds(t.append('x'));
       t.equal(t.server.values(LOG), ['x'], 'the log');
+    },
+  ),
+  define(
+    'silent-handshake',
+    'CLIENT-74',
+    'A client with one address does not wait forever for a handshake.',
+    async (t) => {
+      const [beforePreface, beforeHello] = [await t.server.addNode(), await t.server.addNode()];
+      const isFirstAt = (node: string, connection: Connection): boolean =>
+        connection === t.server.connections.find((one) => one.node === node);
+      t.server.onConnection = (connection) => {
+        connection.isSilent = isFirstAt(beforePreface, connection);
+      };
+      t.server.on(['HELLO'], (request) => {
+        if (isFirstAt(beforeHello, request.connection)) request.connection.isSilent = true;
+        else request.serve();
+      });
+      // Two processes wait for their timeouts at the same time.
+      await Promise.all([
+        leavesSilentHandshake(t, t.adapter, beforePreface, 'preface'),
+        leavesSilentHandshake(t, t.startAdapter(), beforeHello, 'HELLO'),
+      ]);
     },
   ),
   define(

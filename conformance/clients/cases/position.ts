@@ -10,7 +10,7 @@ import type { Request } from '../server/request.ts';
 import { refusal } from '../server/request.ts';
 import type { Script } from '../server/server.ts';
 import { fill, replaceLog } from './help.ts';
-import { beginAt, checkReported, LARGE_OFFSETS, READS, read, rollBack, seen } from './reading.ts';
+import { beginAt, checkReported, LARGE_OFFSETS, READS, read, resumed, rollBack, seen } from './reading.ts';
 
 const define = clientArea('position', 'conditional');
 const NAME = 'billing';
@@ -45,15 +45,33 @@ async function storesWith(t: ClientContext, script: Script): Promise<Answer> {
   return answer;
 }
 
-/** Resolves once the handler has the record. No profile needs the command `consume`. */
-async function handlerHas(t: ClientContext, offset: number, n: number): Promise<void> {
-  const hasReacted = (): boolean =>
-    t.adapter.events.some((event) => event.offset === offset) || t.adapter.answers.has(n);
-  await t.until(`the event job for offset ${offset}`, hasReacted, n).catch((error: unknown) => {
+/** No profile needs the command `consume`, so an adapter that lacks it keeps its verdict. */
+function orSkipConsume<T>(step: Promise<T>): Promise<T> {
+  return step.catch((error: unknown) => {
     throw error instanceof Skip && error.capability === UNSUPPORTED
       ? new Skip('consume', error.message)
       : error;
   });
+}
+
+/** Resolves once the client knows the offset at which this read starts. The client gets no record. */
+async function reportOnlyStart(t: ClientContext, request: Request): Promise<void> {
+  const { op, fields, connection } = request;
+  if (fields['from'] === FROM.offset) return;
+  if (op === 'FETCH')
+    throw new Skip('subscribe', 'the client learns its start together with its first records');
+  request.serveThrough((frame, send) => {
+    if (request.answer === null) send(frame);
+  });
+  connection.ping(1, Buffer.alloc(0));
+  await t.until('the response to a PING', () => connection.pongs.has(1));
+}
+
+/** Resolves once the handler has the record. */
+async function handlerHas(t: ClientContext, offset: number, n: number): Promise<void> {
+  const hasReacted = (): boolean =>
+    t.adapter.events.some((event) => event.offset === offset) || t.adapter.answers.has(n);
+  await orSkipConsume(t.until(`the event job for offset ${offset}`, hasReacted, n));
   t.equal(t.adapter.events.at(-1)?.offset, offset, 'the record in the handler');
 }
 
@@ -88,6 +106,24 @@ const startCases = [
       onLoad(t, (request) => request.refuse(refusal('LOG_STOPPED')));
       checkReported(t, await readFromPosition(t), 'LOG_STOPPED');
       t.equal(stored(t), 2n, 'the position');
+    },
+  ),
+  define(
+    'start-kept',
+    'CLIENT-73',
+    'A reader that reconnects before its first record keeps its start.',
+    async (t) => {
+      prepare(t, 1);
+      await t.connect();
+      const n = t.send('consume', { log: LOG, position: NAME });
+      const request = await orSkipConsume(t.hold(READS, n));
+      await reportOnlyStart(t, request);
+      t.journal.note('another reader moves the position to 3');
+      t.server.store.log(LOG).positions.set(NAME, 3n);
+      request.connection.drop();
+      await t.until('a record in the handler', () => t.adapter.events.length > 0 || t.adapter.answers.has(n));
+      if (t.adapter.events.length === 0) await resumed(t, n);
+      t.equal(t.adapter.events[0]?.offset, 1, 'the offset of the first record');
     },
   ),
   define('large-offset', 'CLIENT-28', 'A position of 53 bits is loaded and stored exactly.', async (t) => {

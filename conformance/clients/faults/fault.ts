@@ -3,7 +3,7 @@ import type { Patch } from '../../../test/planted/plant.ts';
 
 export interface ClientFault extends Patch {
   readonly name: string;
-  /** Ids without `client/`. */
+  /** Ids without `client/`. A further patch of the same fault has none. */
   readonly cases: readonly string[];
 }
 
@@ -11,7 +11,7 @@ export interface ClientFault extends Patch {
 export function faultsIn(file: string) {
   return (name: string, cases: string, find: string, replace: string): ClientFault => ({
     name,
-    cases: cases.split(' '),
+    cases: cases === '' ? [] : cases.split(' '),
     file,
     find,
     replace: replace.replaceAll('$&', () => find).replaceAll('BUG', `MUT('${name}')`),

@@ -54,6 +54,9 @@ const connectionFaults = [
     'results, failures :=',
     'if BUG { round.addresses = round.addresses[:1] }; $&',
   ),
+  // Two timers limit the wait for the preface, so this fault disables both.
+  dial('handshake-without-timeout', 'session/silent-handshake', '2*silence', 'pick(BUG, time.Hour, $&)'),
+  inGo('handshake')('handshake-without-timeout', '', 'Add(silence)', 'Add(pick(BUG, time.Hour, silence))'),
   dial(
     'any-cluster',
     'failover/wrong-cluster',

@@ -21,6 +21,13 @@ export const typescriptFaults: readonly ClientFault[] = [
     'this.#lastReceivedMs += lateMs;',
     'this.#lastReceivedMs = BUG ? this.#lastTickMs : this.#lastReceivedMs + lateMs;',
   ),
+  at('subscription')('receive-buffer-reused', 'read/split-frames', 'frame.keep();', 'if (!BUG) $&'),
+  at('subscription')(
+    'start-resolved-again',
+    'position/start-kept',
+    'if (this.#ending !== null) return; if (this.#link.isClosed)',
+    'if (BUG && this.#state.receivedEnd === this.startOffset) this.#state.receivedEnd = -1; $&',
+  ),
   at('subscription')('no-further-credit', 'read/credit', 'if (addBytes > 0', '$& && !BUG'),
   at('subscription')(
     'no-prev-term',

@@ -90,6 +90,26 @@ export class Connection {
     }, SPLIT_PAUSE_MS);
   }
 
+  /**
+   * Delays the frames that `write` sends after their first `size` bytes, until `pause` resolves. PING `id` precedes
+   * them in the same packet, so its response shows that the client has read the first part.
+   */
+  async splitAfterPing(
+    id: number,
+    size: number,
+    write: () => void,
+    pause: () => Promise<unknown>,
+  ): Promise<void> {
+    this.#delayed = Buffer.alloc(0);
+    this.ping(id, Buffer.alloc(0));
+    const end = this.#delayed.length + size;
+    write();
+    this.#socket.write(this.#delayed.subarray(0, end));
+    await pause();
+    if (this.endedBy === null) this.#socket.write(this.#delayed.subarray(end));
+    this.#delayed = null;
+  }
+
   /** Sends only ten bytes per second while `steps` run, and then the rest. */
   async throttleDuring<T>(steps: () => Promise<T>): Promise<T> {
     this.#delayed = Buffer.alloc(0);
