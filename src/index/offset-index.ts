@@ -168,6 +168,16 @@ export class OffsetIndex {
     return delta === stored || (delta > stored && this.#guesses.some(({ from, to }) => from <= i && i < to));
   }
 
+  /**
+   * Throws IndexDamageError unless the positions around entry i rise. A seal is verified only once, and the mapped file
+   * can be damaged later. A rebuilt index always passes, because `append` asserts the same order.
+   */
+  checkOrderAround(i: number): void {
+    for (let next = Math.max(1, i); next <= i + 2 && next < this.count; next++) {
+      if (this.positionAt(next) <= this.positionAt(next - 1)) throw new IndexDamageError(this.path, (next / ENTRIES_PER_BLOCK) | 0);
+    }
+  }
+
   /** Keeps the first `count` entries; the file keeps its length. */
   truncate(count: number): void {
     assert(count >= 0 && count <= this.count, 'an index is only cut shorter');

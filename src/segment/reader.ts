@@ -107,6 +107,7 @@ export class Reader {
     const offsets = segment.index!;
     const first = index - segment.firstIndex;
     const endOf = (i: number): number => (i + 1 < segment.count ? offsets.positionAt(i + 1) : segment.end.position);
+    offsets.checkOrderAround(first);
     const start = offsets.positionAt(first);
     let low = first;
     let high = limitIndex - segment.firstIndex;
@@ -115,6 +116,7 @@ export class Reader {
       if (endOf(middle) - start <= maxBytes) low = middle;
       else high = middle - 1;
     }
+    offsets.checkOrderAround(low);
     // If the mark is lost and the next file is missing, the guessed positions of its entries are beyond the end.
     const size = Math.max(0, endOf(low) - start);
     const { cutCount } = this.#tail;
