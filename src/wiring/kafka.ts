@@ -3,7 +3,7 @@ import type { Access } from '../access/access.ts';
 import { addressingOf, isRemote, type NodeAddresses } from '../kafka/connection/addressing.ts';
 import { KafkaSession } from '../kafka/connection/session.ts';
 import { KafkaFront } from '../kafka/front.ts';
-import { KERNEL_MEMORY } from '../kafka/records/kernels/kernel.ts';
+import { KERNEL_MEMORY } from '../kafka-wire/kernels/kernel.ts';
 import type { NodeService } from '../serve/service.ts';
 import type { Settings } from '../start/config.ts';
 import type { Connection } from '../tls/connection.ts';

@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import { type Client, connect } from '../../src/client/client.ts';
-import { KafkaCode } from '../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../src/kafka-wire/errors.ts';
 import { HEARTBEAT, JOIN_GROUP } from '../../src/kafka/requests/membership.ts';
 import { FilePolicy } from '../../src/serve/permissions/policy.ts';
 import { parseRules } from '../../src/serve/permissions/rules.ts';

@@ -1,12 +1,12 @@
 // Compares each WebAssembly kernel with the TypeScript code: both must give the same bytes, or the same error.
 // The first byte of an input says whether it is plainly valid. The kernel must then do the work.
 import { isDeepStrictEqual } from 'node:util';
-import { KafkaError, MalformedError } from '../../src/kafka/protocol/errors.ts';
-import { crc32c } from '../../src/kafka/records/crc32c.ts';
+import { KafkaError, MalformedError } from '../../src/kafka-wire/errors.ts';
+import { crc32c } from '../../src/kafka-wire/crc32c.ts';
 import { Codec, decompress } from '../../src/kafka/records/decompress.ts';
 import { encodeBatches } from '../../src/kafka/records/encode.ts';
-import { CRC_KERNEL } from '../../src/kafka/records/kernels/crc32c.ts';
-import { Kernel } from '../../src/kafka/records/kernels/kernel.ts';
+import { CRC_KERNEL } from '../../src/kafka-wire/kernels/crc32c.ts';
+import { Kernel } from '../../src/kafka-wire/kernels/kernel.ts';
 import { RECORDS_KERNEL } from '../../src/kafka/records/kernels/records.ts';
 import { SNAPPY_KERNEL } from '../../src/kafka/records/kernels/snappy.ts';
 import { buildBatch, fillHeader } from '../../src/wire/batch.ts';

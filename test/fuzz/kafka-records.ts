@@ -1,5 +1,5 @@
 // The record batches of Kafka's producers, and the snappy and LZ4 data inside them.
-import { KafkaError, MalformedError } from '../../src/kafka/protocol/errors.ts';
+import { KafkaError, MalformedError } from '../../src/kafka-wire/errors.ts';
 import { convertBatch } from '../../src/kafka/records/decode.ts';
 import { decompress } from '../../src/kafka/records/decompress.ts';
 import { checkClientBatch } from '../../src/wire/batch.ts';

@@ -2,7 +2,7 @@
 import { createGroupsLog } from '../../src/kafka/coordinator/log.ts';
 import { CALLS } from '../../src/kafka/coordinator/messages.ts';
 import { KAFKA_COORDINATE } from '../../src/kafka/leader/operations.ts';
-import { encodeMessage } from '../../src/kafka/protocol/schema.ts';
+import { encodeMessage } from '../../src/kafka-wire/schema.ts';
 import type { KafkaApi } from '../../src/kafka/requests/api.ts';
 import { API_VERSIONS, APIS } from '../../src/kafka/requests/api-versions.ts';
 import { topicIdOf } from '../../src/kafka/topics/ids.ts';

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../src/kafka/requests/fetch.ts';
 import { PRODUCE } from '../../src/kafka/requests/produce.ts';
 import { encodeBatch } from '../kafka/support/batches.ts';

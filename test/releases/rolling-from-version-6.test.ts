@@ -2,7 +2,7 @@
 // by node, which raises it to version 9, and then back, while the release's client writes.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../src/kafka-wire/errors.ts';
 import { KafkaClient } from '../kafka/support/client.ts';
 import { commit, committed, joinGroup } from '../kafka/support/groups.ts';
 import { type TestCluster, transferLeader } from '../support/cluster.ts';

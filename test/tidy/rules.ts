@@ -8,7 +8,7 @@ export const LAYERS: readonly string[] = [
   'features/mirrors/', 'features/push/', 'features/forwards/targets/', 'features/pool/', 'features/bucket/', 'features/forwards/', 'features/schedules/',
   'features/cron/', 'features/groups/', 'features/compaction/', 'features/key-streams/', 'features/key-index/', 'features/dead-letters/', 'outbound/', 'tls/', 'client/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
-  'raft/', 'segment/', 'index/', 'files/', 'text/', 'wire/',
+  'raft/', 'segment/', 'index/', 'files/', 'text/', 'kafka-wire/', 'wire/',
 ];
 
 /** The declarations of responses. Their files use Node's API, so the dashboard imports only types from them. */
@@ -21,6 +21,7 @@ export const PAGE_TYPES: readonly string[] = [
 /** Folder (or file) of src → what it may import from src, as prefixes. The longest match counts. */
 export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'wire/': ['wire/'],
+  'kafka-wire/': ['kafka-wire/', 'wire/'],
   'client/': ['client/', 'wire/'],
   'index/': ['index/', 'wire/'],
   'segment/': ['segment/', 'index/', 'wire/'],
@@ -38,17 +39,17 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/schedules/core/': ['features/schedules/core/', 'replica/modules/schedules/schedule.ts', 'replica/records/unpack.ts', 'wire/'],
   'features/mirrors/': ['features/mirrors/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'features/compaction/', 'features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'wire/', 'text/'],
   'features/cron/': ['features/cron/', 'serve/', 'node/', 'replica/', 'index/', 'wire/'],
-  'features/forwards/': ['features/forwards/', 'features/dead-letters/', 'outbound/timeout.ts', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
+  'features/forwards/': ['features/forwards/', 'kafka-wire/', 'features/dead-letters/', 'outbound/timeout.ts', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'features/bucket/': ['features/bucket/', 'node/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/', 'text/'],
   'features/bucket/stores/': ['features/bucket/stores/', 'features/bucket/store.ts', 'features/bucket/hedge.ts', 'outbound/', 'files/', 'client/types.ts', 'text/'],
   'features/pool/': ['features/pool/', 'features/bucket/', 'features/forwards/', 'serve/', 'node/', 'replica/', 'wire/', 'text/'],
   'features/dead-letters/': ['features/dead-letters/', 'replica/replica.ts', 'index/disk.ts', 'wire/'],
   'outbound/': ['outbound/', 'client/types.ts', 'tls/', 'wire/', 'text/'],
-  'features/forwards/targets/': ['outbound/', 'features/forwards/', 'client/', 'tls/', 'wire/', 'text/'],
+  'features/forwards/targets/': ['outbound/', 'kafka-wire/', 'features/forwards/', 'client/', 'tls/', 'wire/', 'text/'],
   'features/push/': ['features/push/', 'features/forwards/targets/', 'outbound/', 'client/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
-  'kafka/': ['kafka/', 'features/compaction/policy.ts', 'index/disk.ts', 'memory-gate/', 'serve/', 'node/', 'replica/', 'segment/', 'text/', 'wire/'],
+  'kafka/': ['kafka/', 'kafka-wire/', 'features/compaction/policy.ts', 'index/disk.ts', 'memory-gate/', 'serve/', 'node/', 'replica/', 'segment/', 'text/', 'wire/'],
   'memory-gate/': ['memory-gate/', 'tls/stall-timer.ts', 'node/memory-budget.ts', 'wire/session/ports.ts'],
   'http/': ['http/', 'memory-gate/', 'monitor/', 'features/key-streams/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/log-description.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'monitor/': [

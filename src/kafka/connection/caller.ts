@@ -5,7 +5,7 @@ import type { ClientSummary } from '../../wire/session/client-summary.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import type { KafkaFront } from '../front.ts';
-import { KafkaCode, type KafkaError, KafkaRefusal, toKafkaError } from '../protocol/errors.ts';
+import { KafkaCode, type KafkaError, KafkaRefusal, toKafkaError } from '../../kafka-wire/errors.ts';
 import type { Alarms } from './alarms.ts';
 import { FetchOrder } from './fetch-order.ts';
 import { AppendLanes } from './lanes.ts';

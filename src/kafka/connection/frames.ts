@@ -1,7 +1,7 @@
 // Splits the bytes of a connection into requests, each of which begins with its size.
 //
 // Invariant: nothing is allocated for a request before `open` is called, so the session can check its size first.
-import { NO_BYTES } from '../protocol/schema.ts';
+import { NO_BYTES } from '../../kafka-wire/schema.ts';
 
 const SIZE_FIELD_SIZE = 4;
 const API_KEY_SIZE = 2;

@@ -10,7 +10,7 @@
 import { NONE } from '../../wire/limits.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import { type AppendResponse, type ConvertedBatch, KAFKA_APPEND } from '../leader/operations.ts';
-import { KafkaCode, KafkaError, KafkaRefusal, toProduceError } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal, toProduceError } from '../../kafka-wire/errors.ts';
 import { findLogOfPartition, logOfPartition } from '../topics/partitions.ts';
 import type { KafkaCaller } from './caller.ts';
 import { FailedBatches, type SequencePlace } from './failures.ts';

@@ -10,7 +10,7 @@ import { FETCH_BYTES_MAX } from '../../serve/reads/fetch.ts';
 import { batchSize } from '../../wire/batch.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { From } from '../../wire/ops.ts';
-import { KafkaError } from '../protocol/errors.ts';
+import { KafkaError } from '../../kafka-wire/errors.ts';
 import { encodeBatches } from '../records/encode.ts';
 import { BatchSelector, offsetAfter } from '../records/selection.ts';
 import type { Page, Reading, Wanted } from '../requests/fetch-pages.ts';

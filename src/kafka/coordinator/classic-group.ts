@@ -15,8 +15,8 @@ import {
   PROTOCOL_TYPE,
 } from '../groups/consumer-protocol.ts';
 import { issueTimeOf } from '../groups/member-ids.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
-import { NO_BYTES } from '../protocol/schema.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
+import { NO_BYTES } from '../../kafka-wire/schema.ts';
 import {
   assignedOf,
   fromRecord,

@@ -6,8 +6,8 @@
 import { assert } from '../../wire/assert.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import { PROTOCOL_TYPE } from '../groups/consumer-protocol.ts';
-import { KafkaCode, KafkaError } from '../protocol/errors.ts';
-import { NO_BYTES } from '../protocol/schema.ts';
+import { KafkaCode, KafkaError } from '../../kafka-wire/errors.ts';
+import { NO_BYTES } from '../../kafka-wire/schema.ts';
 import {
   assignedOf,
   fromRecord,

@@ -2,8 +2,8 @@
 //
 // Invariant: a group exists only while it has members. Its offsets are positions in the logs that it reads.
 import { assert } from '../../wire/assert.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
-import { MessageReader, NO_BYTES } from '../protocol/schema.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
+import { MessageReader, NO_BYTES } from '../../kafka-wire/schema.ts';
 import { ClassicGroup } from './classic-group.ts';
 import { ConsumerGroup, Epoch, NO_ASSIGNOR } from './consumer-group.ts';
 import { noteFirstFetches, subscriptionsOf } from './first-fetches.ts';

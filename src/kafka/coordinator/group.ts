@@ -5,7 +5,7 @@
 import { assert } from '../../wire/assert.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import { type CallResponse, type DescribedGroup, OTHERS_PARTITION, type Sender } from './messages.ts';
 import { type Holding, HoldingState, type MemberRecord } from './records.ts';
 

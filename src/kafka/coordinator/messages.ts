@@ -14,7 +14,7 @@ import {
   struct,
   type ValueOf,
   copiedBytes,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 
 export const partitionFields = { topic: string, index: int32 };
 const partitions = array(struct(partitionFields));

@@ -4,7 +4,7 @@
 // Invariant: a write leaves the slots of the previous list unchanged, and its own list follows its parts. Any prefix of
 // the log therefore has a complete record, also after compaction.
 import { createHash } from 'node:crypto';
-import { encodeMessage } from '../protocol/schema.ts';
+import { encodeMessage } from '../../kafka-wire/schema.ts';
 import { decodeMessage } from './messages.ts';
 import { GroupKind, partList } from './records.ts';
 

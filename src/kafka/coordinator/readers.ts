@@ -5,7 +5,7 @@ import type { ResponseOf } from '../../wire/operation.ts';
 import type { LIST_CONSUMERS } from '../../wire/operations/consumers.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { KAFKA_COORDINATE } from '../leader/operations.ts';
-import { encodeMessage, type Schema } from '../protocol/schema.ts';
+import { encodeMessage, type Schema } from '../../kafka-wire/schema.ts';
 import { CALLS, type CallRequest, type CallResponse, decodeMessage } from './messages.ts';
 
 /** Whether a coordinator exists. */

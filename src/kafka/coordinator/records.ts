@@ -12,7 +12,7 @@ import {
   string,
   struct,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { assignorFields, partitionFields, profileFields, protocols } from './messages.ts';
 
 /** How a member relates to a partition that it was assigned, and that no other member has been assigned since. */

@@ -9,7 +9,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
-import { KafkaError } from '../protocol/errors.ts';
+import { KafkaError } from '../../kafka-wire/errors.ts';
 import { contextOf } from './context.ts';
 import { Coordinator, type CoordinatorContext, type Origin } from './coordinator.ts';
 import type { Call, CallName, CallResponse } from './messages.ts';

@@ -5,7 +5,7 @@ import type { TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { type CallResponse, OTHERS_PARTITION, type Sender } from '../coordinator/messages.ts';
 import { KAFKA_COMMIT, NO_CLAIM } from '../../wire/operations/kafka-offsets.ts';
-import { type KafkaCode, KafkaError } from '../protocol/errors.ts';
+import { type KafkaCode, KafkaError } from '../../kafka-wire/errors.ts';
 import { callCoordinator } from './coordinator-calls.ts';
 import { NONE } from '../../wire/limits.ts';
 

@@ -2,7 +2,7 @@
 import { tryOr } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
-import { MalformedError } from '../protocol/errors.ts';
+import { MalformedError } from '../../kafka-wire/errors.ts';
 import {
   array,
   bytes,
@@ -16,7 +16,7 @@ import {
   struct,
   type Topics,
   topicsOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 
 export const PROTOCOL_TYPE = 'consumer';
 /** A member is told that this one leads its group if no client is to compute the assignment. */

@@ -16,8 +16,8 @@ import {
   decodeMessage,
 } from '../coordinator/messages.ts';
 import { CallOutcome, KAFKA_COORDINATE } from '../leader/operations.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
-import { encodeMessage, type Schema } from '../protocol/schema.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
+import { encodeMessage, type Schema } from '../../kafka-wire/schema.ts';
 
 /** An attempt is repeated after this time, because the leader that it went to may have been replaced. */
 const ATTEMPT_MS = 3_000;

@@ -1,7 +1,7 @@
 // A group's offsets are the positions with the group's name. A name that a position cannot have is escaped:
 // `shop::consumer` becomes `kafka--shop_3a_3aconsumer`.
 import { isNameText } from '../../wire/layout.ts';
-import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaRefusal } from '../../kafka-wire/errors.ts';
 
 const PREFIX = 'kafka--';
 

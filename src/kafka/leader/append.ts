@@ -17,7 +17,7 @@ import { BatchBuilder, batchCount } from '../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import { Durability } from '../../wire/ops.ts';
-import { KafkaCode, KafkaError, toProduceError } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, toProduceError } from '../../kafka-wire/errors.ts';
 import type { AppendRequest, AppendResponse, AppendResult, ConvertedBatch } from './operations.ts';
 import { findOriginal } from './sequences.ts';
 import { MIRROR_REFUSAL } from '../../wire/error-sentences.ts';

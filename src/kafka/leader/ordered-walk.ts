@@ -18,7 +18,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { baseOffset, batchSize, isCopy } from '../../wire/batch.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
-import { KafkaError } from '../protocol/errors.ts';
+import { KafkaError } from '../../kafka-wire/errors.ts';
 import type { StoredBatch, Survivor } from '../records/encode.ts';
 import { BatchSelector, offsetAfter, type Selection } from '../records/selection.ts';
 

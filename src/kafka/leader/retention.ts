@@ -17,7 +17,7 @@ import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import { NONE } from '../../wire/limits.ts';
 import { CALLS, decodeMessage } from '../coordinator/messages.ts';
-import { NO_BYTES } from '../protocol/schema.ts';
+import { NO_BYTES } from '../../kafka-wire/schema.ts';
 import { partitionOf } from '../topics/partitions.ts';
 import { setUnusedSince } from './details.ts';
 import { CallOutcome, KAFKA_COORDINATE } from './operations.ts';

@@ -1,6 +1,6 @@
 // The rule for a batch of an idempotent producer: it is new, a retry of a remembered batch, or refused.
 import type { ProducerBatch } from '../../replica/modules/kafka/kafka-producers.ts';
-import { KafkaCode, KafkaError } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError } from '../../kafka-wire/errors.ts';
 
 /** Sequence numbers count records, and wrap around at this value. */
 export const SEQUENCE_END = 2 ** 31;

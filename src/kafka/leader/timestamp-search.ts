@@ -9,7 +9,7 @@ import { NONE } from '../../wire/limits.ts';
 import { Durability } from '../../wire/ops.ts';
 import { RecordReader } from '../../wire/record.ts';
 import type { Survivor } from '../records/encode.ts';
-import { timestampOf } from '../records/null-headers.ts';
+import { timestampOf } from '../../kafka-wire/null-headers.ts';
 import { offsetAfter, type Selection } from '../records/selection.ts';
 import { OrderedWalk, originalEndOf, type RecordSink } from './ordered-walk.ts';
 import {

@@ -8,10 +8,10 @@ import { isUtf8Range, setU64 } from '../../wire/bytes.ts';
 import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, NONE, RECORD_FIXED_SIZE, U16_MAX } from '../../wire/limits.ts';
 import { RECORD_HEADERS, RECORD_KEY, RECORD_NULL_VALUE } from '../../wire/record.ts';
 import type { ConvertedBatch } from '../leader/operations.ts';
-import { KafkaCode, KafkaError, KafkaRefusal, MalformedError } from '../protocol/errors.ts';
-import { MessageReader, type ValueOf } from '../protocol/schema.ts';
-import { Bytes } from './copy.ts';
-import { crc32c } from './crc32c.ts';
+import { KafkaCode, KafkaError, KafkaRefusal, MalformedError } from '../../kafka-wire/errors.ts';
+import { MessageReader, type ValueOf } from '../../kafka-wire/schema.ts';
+import { Bytes } from '../../kafka-wire/copy.ts';
+import { crc32c } from '../../kafka-wire/crc32c.ts';
 import { Codec, decompress } from './decompress.ts';
 import {
   AT_ATTRIBUTES,
@@ -21,14 +21,14 @@ import {
   batchHeader,
   HEADER_SIZE,
   MAGIC,
-} from './format.ts';
+} from '../../kafka-wire/format.ts';
 import {
   encodeNullList,
   isNullListName,
   NULL_HEADERS_MAX,
   STORED_ZERO_TIMESTAMP,
   ZERO_TIMESTAMP,
-} from './null-headers.ts';
+} from '../../kafka-wire/null-headers.ts';
 import { batchTooLarge } from './window.ts';
 
 export interface BatchLimits {

@@ -1,6 +1,6 @@
 // The four codecs of Kafka's producers. Fetch responses are uncompressed, so nothing is encoded.
 import * as zlib from 'node:zlib';
-import { KafkaCode, KafkaRefusal, MalformedError } from '../protocol/errors.ts';
+import { KafkaCode, KafkaRefusal, MalformedError } from '../../kafka-wire/errors.ts';
 import { decodeLz4 } from './lz4.ts';
 import { decodeSnappy } from './snappy.ts';
 import { batchTooLarge, OutputWindow } from './window.ts';

@@ -3,25 +3,20 @@
 // Invariant: the result skips no record, and ends before the first record that cannot be read.
 import { recordEnd, UnreadableError, unpack } from '../../replica/records/unpack.ts';
 import { appendTime, baseOffset, isCopy } from '../../wire/batch.ts';
-import { readU16 } from '../../wire/bytes.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { RecordReader } from '../../wire/record.ts';
-import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
-import { encodeMessage, NO_BYTES } from '../protocol/schema.ts';
-import { Bytes } from './copy.ts';
-import { crc32c } from './crc32c.ts';
-import { AT_ATTRIBUTES, AT_CRC, AT_LEADER_EPOCH, batchHeader, HEADER_SIZE } from './format.ts';
+import { KafkaCode, KafkaRefusal } from '../../kafka-wire/errors.ts';
+import { NO_BYTES } from '../../kafka-wire/schema.ts';
+import { Bytes } from '../../kafka-wire/copy.ts';
+import { HEADER_SIZE, withHeader } from '../../kafka-wire/format.ts';
+import { encodeHeaders, RecordWriter } from '../../kafka-wire/record-writer.ts';
 import { encodeRun } from './kernels/records.ts';
-import { decodeNullList, timestampOf } from './null-headers.ts';
+import { timestampOf } from '../../kafka-wire/null-headers.ts';
 
 export interface StoredBatch {
   readonly buffer: Buffer;
   readonly at: number;
 }
-
-type HeaderFields = Readonly<
-  Record<'baseOffset' | 'lastOffsetDelta' | 'baseTimestamp' | 'maxTimestamp' | 'count', number>
->;
 
 /** A well-formed record from a block, with the offset and the append time of its original. */
 export interface Survivor {
@@ -31,10 +26,7 @@ export interface Survivor {
 }
 
 /** The header that marks a record which compaction has appended again, in Kafka's encoding. Its value is `1`. */
-const COPY_HEADER = new Bytes(Buffer.from('\x18sidelog-copy\x021', 'latin1'));
-/** The size of a record's length field, at most. */
-const LENGTH_SIZE_MAX = 5;
-const SHORT_END = 2 ** 29;
+const COPY_HEADER = encodeHeaders([['sidelog-copy', '1']]);
 
 /**
  * Encodes the records from `startOffset` on. `expectedSize` is the size of the unpacked batches.
@@ -73,41 +65,13 @@ export function encodeEmptyBatch(offset: number): Buffer {
   return withHeader(Buffer.alloc(HEADER_SIZE), fields);
 }
 
-function withHeader(batch: Buffer, fields: HeaderFields): Buffer {
-  const header = encodeMessage(batchHeader, {
-    baseOffset: fields.baseOffset,
-    length: batch.length - AT_LEADER_EPOCH,
-    crc: 0,
-    attributes: 0,
-    lastOffsetDelta: fields.lastOffsetDelta,
-    baseTimestamp: fields.baseTimestamp,
-    maxTimestamp: fields.maxTimestamp,
-    producerId: -1,
-    producerEpoch: -1,
-    baseSequence: -1,
-    count: fields.count,
-  });
-  batch.set(header);
-  batch.writeUInt32BE(crc32c(batch, AT_ATTRIBUTES, batch.length), AT_CRC);
-  return batch;
-}
-
-class RecordEncoder {
-  count = 0;
-  /** The number of offsets in the gaps so far. */
-  #skipped = 0;
+class RecordEncoder extends RecordWriter {
   readonly #startOffset: number;
   readonly #reader = new RecordReader();
-  /** The indexes of the null headers in the current record, if it has headers and the last one lists them. */
-  #nulls: ReadonlySet<number> | null = null;
-  #output: Bytes;
-  #length = HEADER_SIZE;
-  #baseTimestamp = 0;
-  #maxTimestamp = 0;
 
   constructor(startOffset: number, expectedSize: number) {
+    super(expectedSize);
     this.#startOffset = startOffset;
-    this.#output = Bytes.allocate(HEADER_SIZE + LENGTH_SIZE_MAX + expectedSize + (expectedSize >> 5));
   }
 
   add({ buffer, at }: StoredBatch): void {
@@ -139,136 +103,38 @@ class RecordEncoder {
     const reader = this.#reader.reset(records, 0, records.length);
     for (const { offset, timeMs } of survivors) {
       if (!reader.next()) throw new UnreadableError(offset + 1, 'the record is malformed');
-      this.#skipped = offset - this.#startOffset - this.count;
+      this.skipped = offset - this.#startOffset - this.count;
       this.#writeRecord(source, timestampOf(reader, timeMs), false);
     }
   }
 
   finish(): Buffer {
     if (this.count === 0) return NO_BYTES;
-    return withHeader(this.#output.buffer.subarray(0, this.#length), {
+    return withHeader(this.batch, {
       baseOffset: this.#startOffset,
-      lastOffsetDelta: this.#skipped + this.count - 1,
-      baseTimestamp: this.#baseTimestamp,
-      maxTimestamp: this.#maxTimestamp,
+      lastOffsetDelta: this.skipped + this.count - 1,
+      baseTimestamp: this.baseTimestamp,
+      maxTimestamp: this.maxTimestamp,
       count: this.count,
     });
   }
 
   /** Lets the kernel encode the records from `start` on, and returns the position of the first that it leaves. */
   #writeRuns(records: Buffer, start: number, appendedMs: number): number {
-    const baseMs = this.#baseTimestamp;
+    const baseMs = this.baseTimestamp;
     for (let at = start; ;) {
       const run = encodeRun(records, at, this.count, baseMs, appendedMs);
       if (run === null) return at;
-      if (this.#length + run.bytes.length > this.#output.capacity) this.#grow(run.bytes.length);
-      this.#output.buffer.set(run.bytes, this.#length);
-      this.#length += run.bytes.length;
-      this.#maxTimestamp = Math.max(this.#maxTimestamp, baseMs + run.timeDeltaMax);
+      if (this.length + run.bytes.length > this.output.capacity) this.grow(run.bytes.length);
+      this.output.buffer.set(run.bytes, this.length);
+      this.length += run.bytes.length;
+      this.maxTimestamp = Math.max(this.maxTimestamp, baseMs + run.timeDeltaMax);
       this.count = run.nextIndex;
       at += run.storedSize;
     }
   }
 
   #writeRecord(source: Bytes, timestamp: number, isMarked: boolean): void {
-    const { keyStart, keyEnd, valueStart, valueEnd, headersCount } = this.#reader;
-    if (this.count === 0) this.#baseTimestamp = timestamp;
-    if (timestamp > this.#maxTimestamp) this.#maxTimestamp = timestamp;
-    const timeDelta = timestamp - this.#baseTimestamp;
-    const keySize = keyStart < 0 ? -1 : keyEnd - keyStart;
-    const valueSize = valueStart < 0 ? -1 : valueEnd - valueStart;
-    const headersSize =
-      (headersCount === 0 ? 0 : this.#measureHeaders()) + (isMarked ? COPY_HEADER.length : 0);
-    const ownCount = headersCount > 0 && this.#nulls !== null ? headersCount - 1 : headersCount;
-    const headerCount = ownCount + Number(isMarked);
-    const numbersSize =
-      varintSize(timeDelta) + varintSize(this.#skipped + this.count) + varintSize(headerCount);
-    const size = 1 + numbersSize + fieldSize(keySize) + fieldSize(valueSize) + headersSize;
-    if (this.#length + LENGTH_SIZE_MAX + size > this.#output.capacity) this.#grow(LENGTH_SIZE_MAX + size);
-    this.#writeVarint(size);
-    this.#output.view.setUint8(this.#length++, 0);
-    this.#writeVarint(timeDelta);
-    this.#writeVarint(this.#skipped + this.count++);
-    this.#writeField(source, keyStart, keySize);
-    this.#writeField(source, valueStart, valueSize);
-    this.#writeVarint(headerCount);
-    if (ownCount > 0) this.#writeHeaders(source, ownCount);
-    if (isMarked) this.#writeBytes(COPY_HEADER, 0, COPY_HEADER.length);
+    this.write(this.#reader, source, timestamp, isMarked ? COPY_HEADER : null);
   }
-
-  /** Sets `#nulls`, and returns the size of the other headers. A null value has the size of an empty one. */
-  #measureHeaders(): number {
-    const { buffer, headersStart, headersEnd } = this.#reader;
-    let size = 0;
-    for (let at = headersStart; at < headersEnd;) {
-      const nameSize = readU16(buffer, at);
-      const valueSize = readU16(buffer, at + 2 + nameSize);
-      const end = at + 4 + nameSize + valueSize;
-      this.#nulls = end === headersEnd ? decodeNullList(buffer, at) : null;
-      if (this.#nulls === null) size += fieldSize(nameSize) + fieldSize(valueSize);
-      at = end;
-    }
-    return size;
-  }
-
-  #writeHeaders(source: Bytes, count: number): void {
-    const { buffer, headersStart } = this.#reader;
-    for (let i = 0, at = headersStart; i < count; i++) {
-      const nameSize = readU16(buffer, at);
-      const valueSize = readU16(buffer, at + 2 + nameSize);
-      this.#writeField(source, at + 2, nameSize);
-      this.#writeField(source, at + 4 + nameSize, valueSize === 0 && this.#nulls?.has(i) ? -1 : valueSize);
-      at += 4 + nameSize + valueSize;
-    }
-  }
-
-  #writeField(source: Bytes, from: number, size: number): void {
-    this.#writeVarint(size);
-    if (size > 0) this.#writeBytes(source, from, size);
-  }
-
-  #writeBytes(source: Bytes, from: number, size: number): void {
-    source.copyTo(from, size, this.#output, this.#length);
-    this.#length += size;
-  }
-
-  /** Writes the zigzag encoding. Only a difference of times can be too large for 32-bit arithmetic. */
-  #writeVarint(value: number): void {
-    const { view } = this.#output;
-    let at = this.#length;
-    if (isShort(value)) {
-      let zigzag = (value << 1) ^ (value >> 31);
-      for (; zigzag >= 128; zigzag >>= 7) view.setUint8(at++, zigzag | 128);
-      view.setUint8(at++, zigzag);
-    } else {
-      // Doubling the value would round it.
-      const half = value < 0 ? -value - 1 : value;
-      let byte = ((half & 63) << 1) | (value < 0 ? 1 : 0);
-      for (let rest = Math.floor(half / 64); rest > 0; rest = Math.floor(rest / 128)) {
-        view.setUint8(at++, byte | 128);
-        byte = rest & 127;
-      }
-      view.setUint8(at++, byte);
-    }
-    this.#length = at;
-  }
-
-  #grow(size: number): void {
-    this.#output = Bytes.allocate(this.#length + size + (this.#length >> 2), this.#output, this.#length);
-  }
-}
-
-const isShort = (value: number): boolean => value > -SHORT_END && value < SHORT_END;
-
-function varintSize(value: number): number {
-  const half = value < 0 ? -value - 1 : value;
-  if (half < 64) return 1;
-  let size = 2;
-  for (let end = 64 * 128; half >= end; end *= 128) size++;
-  return size;
-}
-
-/** The size of a field with its length. A negative size stands for null. */
-function fieldSize(size: number): number {
-  return varintSize(size) + Math.max(0, size);
 }

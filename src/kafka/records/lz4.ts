@@ -1,8 +1,8 @@
 // Decodes the LZ4 frame format. The frame's own checksums are skipped, because the batch's CRC-32C covers the
 // compressed bytes.
-import { MalformedError } from '../protocol/errors.ts';
-import { MessageReader } from '../protocol/schema.ts';
-import { Bytes } from './copy.ts';
+import { MalformedError } from '../../kafka-wire/errors.ts';
+import { MessageReader } from '../../kafka-wire/schema.ts';
+import { Bytes } from '../../kafka-wire/copy.ts';
 import type { OutputWindow } from './window.ts';
 
 const FRAME_MAGIC = 0x184d_2204;

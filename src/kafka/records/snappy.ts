@@ -1,8 +1,8 @@
 // Decodes snappy. librdkafka and the Go clients send one raw block. Java and Python send the framing of
 // snappy-java: a 16-byte header, and blocks that each begin with their size.
-import { MalformedError } from '../protocol/errors.ts';
-import { int32, MessageReader } from '../protocol/schema.ts';
-import { Bytes } from './copy.ts';
+import { MalformedError } from '../../kafka-wire/errors.ts';
+import { int32, MessageReader } from '../../kafka-wire/schema.ts';
+import { Bytes } from '../../kafka-wire/copy.ts';
 import { inflateSnappy, LONG_LITERAL, Tag } from './kernels/snappy.ts';
 import type { OutputWindow } from './window.ts';
 

@@ -1,7 +1,7 @@
 // The output of the snappy and LZ4 decoders. Both formats consist of literals and of matches, which repeat earlier
 // output.
-import { KafkaCode, KafkaRefusal, MalformedError } from '../protocol/errors.ts';
-import { Bytes } from './copy.ts';
+import { KafkaCode, KafkaRefusal, MalformedError } from '../../kafka-wire/errors.ts';
+import { Bytes } from '../../kafka-wire/copy.ts';
 
 export function batchTooLarge(sizeMax: number): KafkaRefusal {
   const message = `a batch must have at most ${sizeMax} bytes uncompressed: lower the producer's batch size`;

@@ -1,6 +1,6 @@
 // DescribeAcls and ListPartitionReassignments. Tools send them while they describe a topic, and get the responses of a
 // broker that has no authorizer and moves no partition.
-import { KafkaCode } from '../protocol/errors.ts';
+import { KafkaCode } from '../../kafka-wire/errors.ts';
 import {
   array,
   int8,
@@ -13,7 +13,7 @@ import {
   struct,
   throttleTime,
   topicsOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { kafkaApi } from './api.ts';
 
 const resourceFields = { type: int8, name: nullableString, patternType: since(1, int8) };

@@ -1,6 +1,6 @@
 // The table of the served requests, and ApiVersions, which lists them for clients.
-import { KafkaCode } from '../protocol/errors.ts';
-import { array, int16, preset, since, struct, text, throttleTime } from '../protocol/schema.ts';
+import { KafkaCode } from '../../kafka-wire/errors.ts';
+import { API_VERSIONS_LAYOUT } from '../../kafka-wire/messages.ts';
 import { DESCRIBE_ACLS, LIST_PARTITION_REASSIGNMENTS } from './absent-features.ts';
 import { type KafkaApi, kafkaApi } from './api.ts';
 import { ALTER_CONFIGS, DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from './configs.ts';
@@ -21,19 +21,9 @@ import { CREATE_PARTITIONS, CREATE_TOPICS, DELETE_TOPICS } from './topics.ts';
 
 const VERSION_MAX = 4;
 
-const response = struct({
-  error: int16,
-  apis: array(struct({ key: int16, first: int16, last: int16 })),
-  throttleTime: since(1, throttleTime),
-});
-
 export const API_VERSIONS = kafkaApi({
-  key: 18,
-  name: 'ApiVersions',
+  ...API_VERSIONS_LAYOUT,
   versions: [0, VERSION_MAX],
-  flexibleSince: 3,
-  request: struct({ software: since(3, preset(text, '')), softwareVersion: since(3, preset(text, '')) }),
-  response,
   serve: ({ version }): { error: number; apis: typeof LISTED } => ({
     error: version >= 0 && version <= VERSION_MAX ? KafkaCode.NONE : KafkaCode.UNSUPPORTED_VERSION,
     apis: LISTED,

@@ -3,8 +3,8 @@ import { ErrorCode } from '../../wire/errors.ts';
 import type { Op } from '../../wire/ops.ts';
 import { ITEM_COST_BYTES } from '../connection/pace.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { KafkaCode, KafkaError } from '../protocol/errors.ts';
-import type { Schema, Topics } from '../protocol/schema.ts';
+import { KafkaCode, KafkaError } from '../../kafka-wire/errors.ts';
+import type { Schema, Topics } from '../../kafka-wire/schema.ts';
 
 /** The number of logs on which one request works at a time. */
 const CONCURRENCY = 8;

@@ -4,22 +4,23 @@ import { CREATOR_CONFIG, DECLARE_CONFIGS } from '../../wire/operations/topics.ts
 import { Op } from '../../wire/ops.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import {
   array,
   boolean,
   int8,
-  int16,
-  nullableArray,
   nullableString,
-  preset,
-  since,
   string,
   struct,
   throttleTime,
-  until,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
+import {
+  DESCRIBE_CONFIGS_LAYOUT,
+  ResourceType,
+  resourceFields,
+  resultFields,
+} from '../../kafka-wire/messages.ts';
 import { alterLags, compactTopic } from '../topics/compacted.ts';
 import {
   applyConfigs,
@@ -36,37 +37,13 @@ import { askedPartitions, BY_DEFAULT, isAbandoned } from '../topics/creation.ts'
 import { requireTopic } from '../topics/partitions.ts';
 import { kafkaApi, mapLimited, requireAdmin } from './api.ts';
 
-const ResourceType = { TOPIC: 2, BROKER: 4 } as const;
 const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const;
 /** AlterConfigs replaces all configs, so it restores the defaults of these and of the declared ones. */
 const REPLACED_CONFIGS = ['cleanup.policy', 'retention.ms', 'retention.bytes', 'delete.retention.ms'];
 
-const resourceFields = { type: int8, name: string };
-const resultFields = { error: int16, message: nullableString, ...resourceFields };
-
-const config = struct({
-  name: string,
-  value: nullableString,
-  isReadOnly: boolean,
-  isDefault: until(0, boolean),
-  source: since(1, int8),
-  isSensitive: preset(boolean, false),
-  synonyms: since(1, preset(array(struct({ name: string, value: nullableString, source: int8 })), [])),
-  type: since(3, preset(int8, 0)),
-  documentation: since(3, preset(nullableString, null)),
-});
-
 export const DESCRIBE_CONFIGS = kafkaApi({
-  key: 32,
-  name: 'DescribeConfigs',
+  ...DESCRIBE_CONFIGS_LAYOUT,
   versions: [0, 4],
-  flexibleSince: 4,
-  request: struct({
-    resources: array(struct({ ...resourceFields, keys: nullableArray(string) })),
-    includeSynonyms: since(1, preset(boolean, false)),
-    includeDocumentation: since(3, preset(boolean, false)),
-  }),
-  response: struct({ throttleTime, results: array(struct({ ...resultFields, configs: array(config) })) }),
   isListing: true,
   async serve({ caller }, { resources }) {
     // A tool reads its change back through any node. A node without a majority responds with what it knows.

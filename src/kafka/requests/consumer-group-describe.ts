@@ -5,7 +5,7 @@ import type { KafkaCaller } from '../connection/caller.ts';
 import { byTopic } from '../groups/consumer-protocol.ts';
 import { askCoordinator } from '../groups/coordinator-calls.ts';
 import { findPositionName } from '../groups/names.ts';
-import { KafkaCode } from '../protocol/errors.ts';
+import { KafkaCode } from '../../kafka-wire/errors.ts';
 import {
   array,
   authorizedOperations,
@@ -21,7 +21,7 @@ import {
   throttleTime,
   uuid,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { kafkaApi, mapLimited } from './api.ts';
 import { GROUP_BUSY } from './membership.ts';
 

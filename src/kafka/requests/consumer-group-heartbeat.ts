@@ -6,7 +6,7 @@ import { byTopic, partitionsIn } from '../groups/consumer-protocol.ts';
 import { callCoordinator, requireConsume, subscriptionsMaxOf } from '../groups/coordinator-calls.ts';
 import { newMemberId } from '../groups/member-ids.ts';
 import { positionNameOf } from '../groups/names.ts';
-import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import {
   array,
   int16,
@@ -23,7 +23,7 @@ import {
   throttleTime,
   uuid,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { kafkaApi } from './api.ts';
 import { checkIds, GROUP_BUSY, instanceId } from './membership.ts';
 

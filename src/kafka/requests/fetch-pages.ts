@@ -9,8 +9,8 @@ import type { LogRef, ReadResult } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import type { ConvertedPage } from '../connection/read-ahead.ts';
 import { KAFKA_READ, Seek } from '../../wire/operations/kafka-offsets.ts';
-import { KafkaCode, KafkaError } from '../protocol/errors.ts';
-import { NO_BYTES } from '../protocol/schema.ts';
+import { KafkaCode, KafkaError } from '../../kafka-wire/errors.ts';
+import { NO_BYTES } from '../../kafka-wire/schema.ts';
 import { BatchSelector, offsetAfter, type Selection } from '../records/selection.ts';
 import { isCompactedTopic } from '../topics/compacted.ts';
 

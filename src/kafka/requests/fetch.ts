@@ -9,7 +9,7 @@ import type { KafkaCaller } from '../connection/caller.ts';
 import type { LogEnd } from '../connection/watches.ts';
 import type { Deliveries } from '../groups/deliveries.ts';
 import { reportFirstFetches } from '../lag/report-fetches.ts';
-import { KafkaCode, KafkaError } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError } from '../../kafka-wire/errors.ts';
 import {
   array,
   bytes,
@@ -31,7 +31,7 @@ import {
   until,
   uuid,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { encodeBatches, encodeEmptyBatch } from '../records/encode.ts';
 import { seesCluster } from '../topics/brokers.ts';
 import { logOfPartition } from '../topics/partitions.ts';

@@ -8,7 +8,7 @@ import { encodeAssignment, encodeSubscription, PROTOCOL_TYPE } from '../groups/c
 import { GroupLookup } from '../groups/lookup.ts';
 import { groupNameOf, positionNameOf } from '../groups/names.ts';
 import { NON_MEMBER } from '../groups/stamped-commits.ts';
-import { KafkaCode, KafkaError } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError } from '../../kafka-wire/errors.ts';
 import {
   array,
   authorizedOperations,
@@ -23,7 +23,7 @@ import {
   throttleTime,
   topicsOf,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { BrokerView } from '../topics/brokers.ts';
 import { arrangeLike, kafkaApi, mapLimited } from './api.ts';
 import { GROUP_BUSY, instanceId } from './membership.ts';

@@ -2,7 +2,7 @@
 import { NONE } from '../../wire/limits.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { KAFKA_READ, Seek } from '../../wire/operations/kafka-offsets.ts';
-import { KafkaCode, KafkaError } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError } from '../../kafka-wire/errors.ts';
 import {
   int8,
   int16,
@@ -14,7 +14,7 @@ import {
   struct,
   throttleTime,
   topicsOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { logOfPartition } from '../topics/partitions.ts';
 import { kafkaApi, mapPartitions } from './api.ts';
 

@@ -9,7 +9,7 @@ import { ABSENT_LEADER, decodeSubscription, PROTOCOL_TYPE } from '../groups/cons
 import { callCoordinator, requireConsume, subscriptionsMaxOf } from '../groups/coordinator-calls.ts';
 import { newMemberId } from '../groups/member-ids.ts';
 import { positionNameOf } from '../groups/names.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import {
   array,
   boolean,
@@ -28,7 +28,7 @@ import {
   throttleTime,
   until,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { randomId } from '../random-id.ts';
 import { NO_TRANSACTIONS } from '../records/decode.ts';
 import { BrokerView } from '../topics/brokers.ts';

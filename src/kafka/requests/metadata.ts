@@ -3,31 +3,23 @@ import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { cutOffError, isBeyondReach } from '../connection/cut-off.ts';
-import { FatalRequestError, KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { FatalRequestError, KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import {
   array,
   authorizedOperations,
   boolean,
-  changedIn,
   asGiven,
-  inVersions,
-  NO_UUID,
-  type Schema,
   type TopicRef,
-  topicRef,
-  uuid,
   int16,
   int32,
-  leaderEpoch,
-  nullableArray,
   nullableString,
   preset,
-  since,
   string,
   struct,
   throttleTime,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
+import { brokerFields, METADATA_LAYOUT, rack, type topicMetadata } from '../../kafka-wire/messages.ts';
 import { createAutomatically } from '../topics/automatic-creation.ts';
 import { type Broker, BrokerView } from '../topics/brokers.ts';
 import { isAbandoned, mayGrowPlainLog } from '../topics/creation.ts';
@@ -35,23 +27,7 @@ import { listTopics, logsOfTopic, partitionCountOf, requireTopic } from '../topi
 import { isUnreadable } from '../topics/reachability.ts';
 import { type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 
-const request = struct({
-  /** Null asks for all topics. In version 0, an empty list does. */
-  topics: nullableArray(topicRef(struct({ id: since(10, uuid, NO_UUID), name: nullableString }))),
-  allowsCreation: since(4, boolean, true),
-  includeClusterOperations: inVersions(8, 10, preset(boolean, false)),
-  includeTopicOperations: since(8, preset(boolean, false)),
-});
-
-const partition = struct({
-  error: preset(int16, KafkaCode.NONE),
-  index: preset(int32, 0),
-  leader: int32,
-  leaderEpoch: since(7, leaderEpoch),
-  replicas: array(int32),
-  inSyncReplicas: array(int32),
-  offlineReplicas: since(5, preset(array(int32), [])),
-});
+const { request, response } = METADATA_LAYOUT;
 
 /**
  * Below this version, a partition whose nodes are down has no leader, but no error either. Kafkajs, which uses version
@@ -61,42 +37,7 @@ const PARTITION_ERROR_VERSION = 7;
 /** How long a request for a plain log waits for the catalog's leader. */
 const REFRESH_MS = 1_000;
 
-const emptyForNull: Schema<string | null> = {
-  read: string.read,
-  write: (w, name) => string.write(w, name ?? ''),
-};
-
-const topic = struct({
-  error: int16,
-  name: changedIn<string | null>(12, emptyForNull, nullableString),
-  id: since(10, uuid),
-  isInternal: since(1, preset(boolean, false)),
-  partitions: array(partition),
-  operations: since(8, authorizedOperations),
-});
-
-const brokerFields = { id: int32, host: string, port: int32 };
-const rack = preset(nullableString, null);
-
-const response = struct({
-  throttleTime: since(3, throttleTime),
-  brokers: array(struct({ ...brokerFields, rack: since(1, rack) })),
-  clusterId: since(2, nullableString),
-  controllerId: since(1, int32),
-  topics: array(topic),
-  operations: inVersions(8, 10, authorizedOperations),
-});
-
-export const METADATA = kafkaApi({
-  key: 3,
-  name: 'Metadata',
-  versions: [0, 12],
-  flexibleSince: 9,
-  request,
-  response,
-  isListing: true,
-  serve: metadata,
-});
+export const METADATA = kafkaApi({ ...METADATA_LAYOUT, versions: [0, 12], isListing: true, serve: metadata });
 
 export const DESCRIBE_CLUSTER = kafkaApi({
   key: 60,
@@ -230,7 +171,7 @@ function partitionsOf(
     logs,
     isCutOff,
   }: { name: string | null; logs: readonly (string | null)[]; isCutOff?: boolean | undefined },
-): ValueOf<typeof partition>[] {
+): ValueOf<typeof topicMetadata>['partitions'][number][] {
   const { directory } = caller.front.service.parts;
   const count = directory.find(name ?? '')?.log.settings.declared?.replicas ?? 1;
   return logs.map((log, index) => {

@@ -8,7 +8,7 @@ import { fanOut } from '../groups/fan-out.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { PartitionFinder } from '../groups/partition-finder.ts';
 import { NON_MEMBER } from '../groups/stamped-commits.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import {
   int16,
   int32,
@@ -22,7 +22,7 @@ import {
   throttleTime,
   topicsOf,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { arrangeLike, kafkaApi } from './api.ts';
 import { EARLIEST } from './list-offsets.ts';
 import { GROUP_BUSY, instanceId, memberFields } from './membership.ts';

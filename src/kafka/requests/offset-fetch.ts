@@ -10,7 +10,7 @@ import { positionNameOf } from '../groups/names.ts';
 import { PartitionFinder } from '../groups/partition-finder.ts';
 import { FINDINGS_MAX } from '../groups/position-index.ts';
 import type { CommittedOffset } from '../groups/stamped-commits.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import {
   array,
   boolean,
@@ -30,7 +30,7 @@ import {
   topicsOf,
   until,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { partitionOf } from '../topics/partitions.ts';
 import { arrangeLike, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 import { GROUP_BUSY } from './membership.ts';

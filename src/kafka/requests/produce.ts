@@ -12,23 +12,9 @@ import {
   KafkaError,
   KafkaRefusal,
   toProduceError,
-} from '../protocol/errors.ts';
-import {
-  array,
-  bytes,
-  int16,
-  int32,
-  int64,
-  NO_BYTES,
-  nullableString,
-  preset,
-  since,
-  string,
-  struct,
-  throttleTime,
-  topicsOf,
-  type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/errors.ts';
+import { int64, NO_BYTES, type ValueOf } from '../../kafka-wire/schema.ts';
+import { initProducerIdLayout, PRODUCE_LAYOUT } from '../../kafka-wire/messages.ts';
 import { randomId } from '../random-id.ts';
 import { convertBatch, isCompressed, NO_TRANSACTIONS, sequenceOf } from '../records/decode.ts';
 import { logOfPartition } from '../topics/partitions.ts';
@@ -43,49 +29,15 @@ const ALL_ACKS = -1;
 /** A shorter timeout is raised to this, because a single Kafka broker waits for no sync and so never exceeds one. */
 const TIMEOUT_MS_MIN = 1_000;
 
-const request = struct({
-  transactionalId: string,
-  acks: int16,
-  timeoutMs: int32,
-  topics: topicsOf(struct({ index: int32, records: bytes })),
-});
-type ProduceRequest = ValueOf<typeof request>;
+type ProduceRequest = ValueOf<typeof PRODUCE_LAYOUT.request>;
+const { response } = PRODUCE_LAYOUT;
 
-const partitionResponse = struct({
-  index: int32,
-  error: int16,
-  offset: int64,
-  logAppendTime: preset(int64, -1),
-  logStart: since(5, int64),
-  recordErrors: since(8, preset(array(struct({ index: int32, message: nullableString })), [])),
-  message: since(8, nullableString),
-});
-const response = struct({ topics: topicsOf(partitionResponse), throttleTime });
-
-export const PRODUCE = kafkaApi({
-  key: 0,
-  name: 'Produce',
-  versions: [3, 9],
-  flexibleSince: 9,
-  request,
-  response,
-  serve: produce,
-});
+export const PRODUCE = kafkaApi({ ...PRODUCE_LAYOUT, versions: [3, 9], serve: produce });
 
 /** The id is random and is not stored. A log learns of the producer with its first batch. */
 export const INIT_PRODUCER_ID = kafkaApi({
-  key: 22,
-  name: 'InitProducerId',
+  ...initProducerIdLayout(int64),
   versions: [0, 4],
-  flexibleSince: 2,
-  request: struct({
-    transactionalId: string,
-    transactionTimeoutMs: int32,
-    /** As in Kafka, a producer without transactions always gets a new id. */
-    formerId: since(3, preset(int64, -1)),
-    formerEpoch: since(3, preset(int16, -1)),
-  }),
-  response: struct({ throttleTime, error: int16, producerId: int64, epoch: int16 }),
   serve({ caller }, { transactionalId }) {
     const { service, newProducers, nowMs } = caller.front;
     if (transactionalId === '') {
@@ -234,7 +186,7 @@ function refuseForbidden({ logs }: KafkaCaller, log: string): Promise<AppendOutc
 function toResponse(
   { caller, version }: KafkaCall,
   { log, index, outcome }: Submitted,
-): ValueOf<typeof partitionResponse> {
+): ValueOf<typeof response>['topics'][number]['partitions'][number] {
   const { error, offset, logStart } =
     outcome ??
     failedOutcome(new KafkaError(KafkaCode.REQUEST_TIMED_OUT, 'the batch was not committed in time'));

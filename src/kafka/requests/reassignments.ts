@@ -6,7 +6,7 @@ import { UNDECLARED } from '../../replica/declared-topic.ts';
 import { DECLARE_CONFIGS } from '../../wire/operations/topics.ts';
 import { Op } from '../../wire/ops.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import {
   int16,
   int32,
@@ -16,7 +16,7 @@ import {
   throttleTime,
   topicsOf,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { BrokerView } from '../topics/brokers.ts';
 import { replicationOf } from '../topics/creation.ts';
 import { logsOfTopic, requireTopic } from '../topics/partitions.ts';

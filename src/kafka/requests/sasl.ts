@@ -1,19 +1,8 @@
 // SaslHandshake and SaslAuthenticate. The only mechanism is PLAIN: the password is a token, and the user name is
 // ignored. A failed attempt ends the connection.
 import type { KafkaCaller } from '../connection/caller.ts';
-import { FatalRequestError, KafkaCode } from '../protocol/errors.ts';
-import {
-  array,
-  bytes,
-  int16,
-  int64,
-  NO_BYTES,
-  nullableString,
-  preset,
-  since,
-  string,
-  struct,
-} from '../protocol/schema.ts';
+import { FatalRequestError, KafkaCode } from '../../kafka-wire/errors.ts';
+import { SASL_AUTHENTICATE_LAYOUT, SASL_HANDSHAKE_LAYOUT } from '../../kafka-wire/messages.ts';
 import { kafkaApi } from './api.ts';
 
 const MECHANISM = 'PLAIN';
@@ -21,11 +10,8 @@ const WRONG_TOKEN = "the password of SASL/PLAIN must be a valid token from the s
 const WRONG_STEP = 'SASL must begin with one handshake, before any other request';
 
 export const SASL_HANDSHAKE = kafkaApi({
-  key: 17,
-  name: 'SaslHandshake',
+  ...SASL_HANDSHAKE_LAYOUT,
   versions: [0, 1],
-  request: struct({ mechanism: string }),
-  response: struct({ error: int16, mechanisms: preset(array(string), [MECHANISM]) }),
   serve({ caller, version }, { mechanism }) {
     if (caller.saslStep !== 'handshake') return fail(caller, KafkaCode.ILLEGAL_SASL_STATE, WRONG_STEP);
     if (mechanism !== MECHANISM)
@@ -36,17 +22,8 @@ export const SASL_HANDSHAKE = kafkaApi({
 });
 
 export const SASL_AUTHENTICATE = kafkaApi({
-  key: 36,
-  name: 'SaslAuthenticate',
+  ...SASL_AUTHENTICATE_LAYOUT,
   versions: [0, 2],
-  flexibleSince: 2,
-  request: struct({ credentials: bytes }),
-  response: struct({
-    error: int16,
-    message: nullableString,
-    challenge: preset(bytes, NO_BYTES),
-    sessionLifetimeMs: since(1, preset(int64, 0)),
-  }),
   serve({ caller }, { credentials }) {
     if (caller.saslStep !== 'request') return fail(caller, KafkaCode.ILLEGAL_SASL_STATE, WRONG_STEP);
     if (!authenticate(caller, credentials))

@@ -2,8 +2,8 @@
 //
 // Invariant: a request is decoded completely before its handler runs, so a malformed request has no effect.
 import type { KafkaCaller } from '../connection/caller.ts';
-import { FatalRequestError } from '../protocol/errors.ts';
-import { int16, int32, MessageReader, MessageWriter, struct, text } from '../protocol/schema.ts';
+import { FatalRequestError } from '../../kafka-wire/errors.ts';
+import { int16, int32, MessageReader, MessageWriter, struct, text } from '../../kafka-wire/schema.ts';
 import { isFlexible, type KafkaApi, type KafkaCall } from './api.ts';
 import { API_VERSIONS, APIS } from './api-versions.ts';
 import { acceptBareToken, SASL_AUTHENTICATE, SASL_HANDSHAKE } from './sasl.ts';

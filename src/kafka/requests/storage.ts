@@ -5,7 +5,7 @@ import { TRIM } from '../../wire/operations/kafka-offsets.ts';
 import { Op } from '../../wire/ops.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { PartitionFinder } from '../groups/partition-finder.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import {
   array,
   boolean,
@@ -19,7 +19,7 @@ import {
   struct,
   throttleTime,
   topicsOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { BrokerView } from '../topics/brokers.ts';
 import { logsOfTopic } from '../topics/partitions.ts';
 import { kafkaApi, mapPartitions, requireAdmin } from './api.ts';

@@ -4,7 +4,7 @@ import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import { Op } from '../../wire/ops.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { KafkaCode, KafkaError, KafkaRefusal, toKafkaError } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal, toKafkaError } from '../../kafka-wire/errors.ts';
 import {
   array,
   boolean,
@@ -25,7 +25,7 @@ import {
   struct,
   throttleTime,
   type ValueOf,
-} from '../protocol/schema.ts';
+} from '../../kafka-wire/schema.ts';
 import { compactTopic } from '../topics/compacted.ts';
 import {
   applyConfigs,

@@ -4,7 +4,7 @@ import { predecessorOf } from '../../serve/topics/declaration.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { describeHead } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { KafkaCode, type KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, type KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import { BY_DEFAULT, createLogs, partitionsFor } from './creation.ts';
 
 /** A tool that found an empty topic of such a name would report that no group has committed anything. */

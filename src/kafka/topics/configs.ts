@@ -7,7 +7,7 @@ import { excerpt } from '../../text/lines.ts';
 import { faultOfSegmentBytes } from '../../wire/log-rules.ts';
 import type { LagLimits } from '../../wire/operations/compaction.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { KafkaCode, type KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, type KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 
 const TOPIC_SOURCE = 1;
 const DEFAULT_SOURCE = 5;

@@ -15,7 +15,7 @@ import { Op } from '../../wire/ops.ts';
 import { faultOfTopic } from '../../wire/partitions.ts';
 import { DEFAULT_SETTINGS, type NewSettings } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 import { requireAdmin } from '../requests/api.ts';
 import { compactTopic } from './compacted.ts';
 import type { TopicSettings } from './configs.ts';

@@ -10,7 +10,7 @@ import { isNameText } from '../../wire/layout.ts';
 import { describeHead, describeOffline, type TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { requireWithinReach } from '../connection/cut-off.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../../kafka-wire/errors.ts';
 
 /** Returns null if this node knows no such topic, and 0 while the topic is being created. */
 export function partitionCountOf(directory: LogFinder, topic: string): number | null {

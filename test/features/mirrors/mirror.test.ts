@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client, SidelogError } from '../../../src/client/client.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { connectTo, metric } from '../../kafka/support/server.ts';
 import { readAll } from '../../support/clients.ts';
 import { run } from '../../support/in-process.ts';

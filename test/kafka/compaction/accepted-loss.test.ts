@@ -1,7 +1,7 @@
 // An ordered topic after `sidelog verify --accept-loss`.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { RECORD_ORDER, withBounds } from '../../../src/replica/modules/kafka/record-order.ts';
 import { World } from '../../replica/support.ts';
 import {

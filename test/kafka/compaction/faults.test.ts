@@ -4,7 +4,7 @@ import { InterruptedError } from '../../../src/features/compaction/run.ts';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KAFKA_READ, Seek } from '../../../src/wire/operations/kafka-offsets.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { compactTopic } from '../../../src/kafka/topics/compacted.ts';
 import { checkLog, findLogs } from '../../../src/node/offline.ts';
 import { RECORD_ORDER, withBounds } from '../../../src/replica/modules/kafka/record-order.ts';

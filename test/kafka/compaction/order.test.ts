@@ -1,7 +1,7 @@
 // What Kafka's clients see of a compacted topic before, during and after its passes.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { compactTopic } from '../../../src/kafka/topics/compacted.ts';

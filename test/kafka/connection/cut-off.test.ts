@@ -1,7 +1,7 @@
 // A node that cannot reach the majority of its cluster, on simulated time.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { FIND_COORDINATOR, HEARTBEAT } from '../../../src/kafka/requests/membership.ts';
 import { METADATA } from '../../../src/kafka/requests/metadata.ts';

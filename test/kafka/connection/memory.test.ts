@@ -4,7 +4,7 @@ import { runInNewContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { AppendRequest } from '../../../src/kafka/leader/operations.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { Quotas } from '../../../src/serve/quotas.ts';

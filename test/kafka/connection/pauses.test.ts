@@ -1,7 +1,7 @@
 // The requests that wait at a paused node, on simulated time.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { CONSUMER_GROUP_HEARTBEAT } from '../../../src/kafka/requests/consumer-group-heartbeat.ts';
 import { HEARTBEAT, JOIN_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';

@@ -1,7 +1,7 @@
 // The pages that a node reads ahead for a consumer that is behind, on simulated time.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { CREATE_TOPICS } from '../../../src/kafka/requests/topics.ts';
 import type { Policy } from '../../../src/serve/permissions/policy.ts';

@@ -1,8 +1,8 @@
 // How a connection reads, orders and refuses requests.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
-import { ELEMENTS_MAX } from '../../../src/kafka/protocol/schema.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
+import { ELEMENTS_MAX } from '../../../src/kafka-wire/schema.ts';
 import { API_VERSIONS } from '../../../src/kafka/requests/api-versions.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { METADATA } from '../../../src/kafka/requests/metadata.ts';

@@ -1,7 +1,7 @@
 // Fetch requests that wait for records, on simulated time.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { CompactedNode, EXPIRY_MS } from '../../features/compaction/support.ts';

@@ -1,7 +1,7 @@
 // Groups under the classic protocol, on the pure coordinator.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { ClassicClient, codeOf, Harness, MEMBERS_MAX, REBALANCE_MS, SESSION_MS, show } from './support.ts';
 
 const test = suite('kafka/coordinator/classic');

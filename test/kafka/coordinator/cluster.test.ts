@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { encodeAssignment } from '../../../src/kafka/groups/consumer-protocol.ts';
 import { NO_CLAIM, KAFKA_COMMIT } from '../../../src/wire/operations/kafka-offsets.ts';
 import { KAFKA_LEASE, LeaseAction } from '../../../src/kafka/leader/operations.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';

@@ -1,7 +1,7 @@
 // The order of a member's commits across generations, in the pure coordinator.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { ClassicClient, Harness, parse } from './support.ts';
 
 const test = suite('kafka/coordinator/commits');

@@ -7,7 +7,7 @@ import {
   PROMPT_MEMBERS_MAX,
 } from '../../../src/kafka/coordinator/consumer-group.ts';
 import type { CallRequest } from '../../../src/kafka/coordinator/messages.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { ClassicClient, codeOf, Harness, parse, REBALANCE_MS, show } from './support.ts';
 
 const test = suite('kafka/coordinator/consumer');

@@ -1,7 +1,7 @@
 // What one identity can do to the groups of another.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { CONSUMER_GROUP_HEARTBEAT } from '../../../src/kafka/requests/consumer-group-heartbeat.ts';
 import { JOIN_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { FilePolicy } from '../../../src/serve/permissions/policy.ts';

@@ -2,7 +2,7 @@
 import { Coordinator, type CoordinatorContext } from '../../../src/kafka/coordinator/coordinator.ts';
 import type { Call, CallName, CallRequest, CallResponse } from '../../../src/kafka/coordinator/messages.ts';
 import { decodeAssignment, encodeAssignment } from '../../../src/kafka/groups/consumer-protocol.ts';
-import { KafkaError } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaError } from '../../../src/kafka-wire/errors.ts';
 import type { TopicPartition } from '../../../src/wire/partitions.ts';
 
 export const MEMBERS_MAX = 5;

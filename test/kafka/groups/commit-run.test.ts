@@ -1,7 +1,7 @@
 // Requests about the offsets of several partitions, of which some are slow, unavailable or assigned to another member.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { CONSUMER_GROUP_HEARTBEAT } from '../../../src/kafka/requests/consumer-group-heartbeat.ts';
 import { DELETE_GROUPS, OFFSET_DELETE } from '../../../src/kafka/requests/group-admin.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KAFKA_APPEND } from '../../../src/kafka/leader/operations.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { convertBatch } from '../../../src/kafka/records/decode.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { KAFKA_PRODUCERS } from '../../../src/replica/modules/kafka/kafka-producers.ts';

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { findOriginal, SEQUENCE_END } from '../../../src/kafka/leader/sequences.ts';
-import { KafkaCode, KafkaError } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode, KafkaError } from '../../../src/kafka-wire/errors.ts';
 import { KAFKA_PRODUCERS, type ProducerBatch } from '../../../src/replica/modules/kafka/kafka-producers.ts';
 import { ModuleStates } from '../../../src/replica/modules/states.ts';
 import { NONE, PRODUCERS_MAX } from '../../../src/wire/limits.ts';

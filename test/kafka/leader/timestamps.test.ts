@@ -6,7 +6,7 @@ import {
   TimestampIndex,
   type TimestampSource,
 } from '../../../src/kafka/leader/timestamp-index.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
 import { DELETE_RECORDS } from '../../../src/kafka/requests/storage.ts';
 import { Prng, testSeed } from '../../support/prng.ts';

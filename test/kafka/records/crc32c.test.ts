@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { crc32c } from '../../../src/kafka/records/crc32c.ts';
+import { crc32c } from '../../../src/kafka-wire/crc32c.ts';
 import { Prng, testSeed } from '../../support/prng.ts';
 import { referenceCrc32c } from '../support/batches.ts';
 

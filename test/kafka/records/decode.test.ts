@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { type BatchLimits, convertBatch } from '../../../src/kafka/records/decode.ts';
 import { batchCount, buildBatch, checkClientBatch, LINKED_PRODUCER } from '../../../src/wire/batch.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../../src/wire/limits.ts';

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { decompress } from '../../../src/kafka/records/decompress.ts';
 import { Prng, testSeed } from '../../support/prng.ts';
 import {

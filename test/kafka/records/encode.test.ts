@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { encodeBatches } from '../../../src/kafka/records/encode.ts';
 import { BatchBuilder, buildBatch, COPY_BATCH, stampBodyCrc } from '../../../src/wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../../../src/wire/limits.ts';

@@ -1,7 +1,7 @@
 // What the tests of src/kafka/records/ share.
 import { isDeepStrictEqual } from 'node:util';
 import * as assert from 'uvu/assert';
-import { KafkaError, MalformedError } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaError, MalformedError } from '../../../src/kafka-wire/errors.ts';
 import type { BatchLimits } from '../../../src/kafka/records/decode.ts';
 import { encodeBatches, type StoredBatch } from '../../../src/kafka/records/encode.ts';
 import { unpackedSize } from '../../../src/replica/records/unpack.ts';

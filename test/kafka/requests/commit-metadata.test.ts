@@ -2,7 +2,7 @@
 import { deepEqual } from 'node:assert/strict';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../../src/replica/snapshot.ts';

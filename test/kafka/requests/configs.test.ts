@@ -1,7 +1,7 @@
 // Topic configs, compacted topics, DeleteRecords and DescribeLogDirs.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { ALTER_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from '../../../src/kafka/requests/configs.ts';
 import { DELETE_RECORDS, DESCRIBE_LOG_DIRS } from '../../../src/kafka/requests/storage.ts';
 import { UNCOMPRESSED_ONLY } from '../../../src/wire/keys.ts';

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { groupNameOf, positionNameOf } from '../../../src/kafka/groups/names.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import {
   DELETE_GROUPS,
   DESCRIBE_GROUPS,

@@ -1,7 +1,7 @@
 // CreatePartitions for a plain log.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { ALTER_CONFIGS } from '../../../src/kafka/requests/configs.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { CREATE_PARTITIONS } from '../../../src/kafka/requests/topics.ts';

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { MessageReader, MessageWriter, type Schema } from '../../../src/kafka/protocol/schema.ts';
+import { MessageReader, MessageWriter, type Schema } from '../../../src/kafka-wire/schema.ts';
 import { isFlexible } from '../../../src/kafka/requests/api.ts';
 import { APIS } from '../../../src/kafka/requests/api-versions.ts';
 import { endAll, hasProgram, skipUnless, temporaryFolder } from '../../support/sidecar.ts';

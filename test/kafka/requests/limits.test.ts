@@ -1,7 +1,7 @@
 // The order of a request's checks, and the work that a wide request may cause.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { produceRequest } from '../support/client.ts';

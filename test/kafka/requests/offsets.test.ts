@@ -1,7 +1,7 @@
 // The offsets at which consumers continue: after a recreated topic, and after a commit.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
 import type { KafkaClient } from '../support/client.ts';
 import { commit, committed, nonMember } from '../support/groups.ts';

@@ -1,7 +1,7 @@
 // Kafka's requests on topics with several partitions.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from '../../../src/kafka/requests/configs.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';

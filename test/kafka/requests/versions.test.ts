@@ -1,7 +1,7 @@
 // The flexible encoding, topic ids, and the requests that newer versions batch.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
 import { FIND_COORDINATOR, LEAVE_GROUP } from '../../../src/kafka/requests/membership.ts';

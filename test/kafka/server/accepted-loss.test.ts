@@ -1,7 +1,7 @@
 // Kafka's Fetch on a topic that is not compacted, before and after `sidelog verify --accept-loss`.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
 import { acceptDamage, destroy, storedLog } from '../../features/compaction/accept-loss.ts';
 import { NEWEST, Table, TOPIC } from '../compaction/support.ts';

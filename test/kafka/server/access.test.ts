@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { makeToken, tokenLine } from '../../../src/access/tokens.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { API_VERSIONS, APIS } from '../../../src/kafka/requests/api-versions.ts';
 import {
   ALTER_CONFIGS,

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../../src/client/client.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { DESCRIBE_CONFIGS } from '../../../src/kafka/requests/configs.ts';
 import { DELETE_GROUPS, DESCRIBE_GROUPS, LIST_GROUPS } from '../../../src/kafka/requests/group-admin.ts';
 import { FIND_COORDINATOR, JOIN_GROUP, LEAVE_GROUP } from '../../../src/kafka/requests/membership.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CREATE_PARTITIONS } from '../../../src/kafka/requests/topics.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { API_VERSIONS } from '../../../src/kafka/requests/api-versions.ts';
 import { JOIN_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { loadSettings } from '../../../src/start/config.ts';

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
-import { int32, MessageReader, MessageWriter } from '../../../src/kafka/protocol/schema.ts';
+import { int32, MessageReader, MessageWriter } from '../../../src/kafka-wire/schema.ts';
 import { isFlexible, type KafkaApi } from '../../../src/kafka/requests/api.ts';
 import { API_VERSIONS } from '../../../src/kafka/requests/api-versions.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';

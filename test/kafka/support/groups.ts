@@ -1,6 +1,6 @@
 // The group requests of a raw client.
 import { encodeAssignment, encodeSubscription } from '../../../src/kafka/groups/consumer-protocol.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { JOIN_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Catalog } from '../../../src/catalog/catalog.ts';
 import { encodeCommand } from '../../../src/catalog/commands.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { LIST_GROUPS } from '../../../src/kafka/requests/group-admin.ts';
 import { FIND_COORDINATOR, JOIN_GROUP } from '../../../src/kafka/requests/membership.ts';

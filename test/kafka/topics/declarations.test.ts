@@ -1,7 +1,7 @@
 // What a topic reports about itself, and how it is created and recreated.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import {
   ALTER_CONFIGS,
   DESCRIBE_CONFIGS,

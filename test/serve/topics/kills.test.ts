@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { encodeBatch } from '../../kafka/support/batches.ts';
 import { KafkaClient } from '../../kafka/support/client.ts';

@@ -1,5 +1,5 @@
 // Kafka's consumers of the compacted log: one follows it, one loads it repeatedly, and one searches by time.
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
 import { ProtocolError } from '../../../src/wire/errors.ts';

@@ -1,6 +1,6 @@
 // A consumer that is behind reads two logs in small pages, so that the nodes read ahead. Between its requests it
 // moves or pauses, the logs are trimmed or replaced, and their leaders change.
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';

@@ -4,7 +4,7 @@ import {
   decodeSubscription,
   encodeAssignment,
 } from '../../../src/kafka/groups/consumer-protocol.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
 import type { RequestOf, ResponseOf } from '../../kafka/support/client.ts';
 import { GROUP, joinRequest, logOf, type Membership, partitionOf } from './group-requests.ts';

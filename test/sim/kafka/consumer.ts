@@ -1,11 +1,11 @@
 // A member of a consumer group. It reads its logs, commits, freezes, moves between nodes, leaves and crashes.
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
-import { batchHeader } from '../../../src/kafka/records/format.ts';
-import { MessageReader } from '../../../src/kafka/protocol/schema.ts';
+import { batchHeader } from '../../../src/kafka-wire/format.ts';
+import { MessageReader } from '../../../src/kafka-wire/schema.ts';
 import { fetchRequest } from '../../kafka/support/client.ts';
 import { demand } from '../core/failure.ts';
 import type { CommitHistory } from './commits.ts';

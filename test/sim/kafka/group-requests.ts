@@ -6,7 +6,7 @@ import {
   PROTOCOL_TYPE,
   subscriptionSchema,
 } from '../../../src/kafka/groups/consumer-protocol.ts';
-import { encodeMessage, MessageReader } from '../../../src/kafka/protocol/schema.ts';
+import { encodeMessage, MessageReader } from '../../../src/kafka-wire/schema.ts';
 import type { JOIN_GROUP } from '../../../src/kafka/requests/membership.ts';
 import type { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { parsePartitionName, partitionName, type TopicPartition } from '../../../src/wire/partitions.ts';

@@ -1,7 +1,7 @@
 // Handovers without a failure. Members join and leave, old commits arrive late, and leaders move.
 // The group must process every record exactly once.
 import { CREATE_TOPICS } from '../../../src/kafka/requests/topics.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';
 import { NONE } from '../../../src/wire/limits.ts';

@@ -1,6 +1,6 @@
 // A member under the protocol of KIP-848.
 import { byTopic } from '../../../src/kafka/groups/consumer-protocol.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { CONSUMER_GROUP_HEARTBEAT } from '../../../src/kafka/requests/consumer-group-heartbeat.ts';
 import { topicIdOf } from '../../../src/kafka/topics/ids.ts';
 import type { RequestOf } from '../../kafka/support/client.ts';

@@ -1,6 +1,6 @@
 // A Kafka client's path to the servers. It reconnects, and adds the faults that make a client retry: lost responses,
 // and requests that arrive after the client has abandoned their connection.
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import type { KafkaApi } from '../../../src/kafka/requests/api.ts';
 import type { Prng } from '../../support/prng.ts';
 import { demand } from '../core/failure.ts';

@@ -1,5 +1,5 @@
 // The part of a simulated consumer that speaks one of the group protocols.
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { type Membership, partitionOf } from './group-requests.ts';
 
 export const BUSY_CODES: readonly number[] = [

@@ -1,5 +1,5 @@
 // Three kinds of Kafka producers. Each reacts to errors as the clients that it is named after do.
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { INIT_PRODUCER_ID, PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { type BatchOptions, encodeBatch, USUAL_TIME } from '../../kafka/support/batches.ts';
 import { produceRequest } from '../../kafka/support/client.ts';

@@ -1,6 +1,6 @@
 // The readers that are apps: a job worker, a reader with a position, and a Kafka consumer.
 import { walkBatches } from '../../../src/client/batches.ts';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';

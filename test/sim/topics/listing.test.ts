@@ -1,7 +1,7 @@
 // Metadata for all topics while topics change. kafkajs fails a whole listing that has one error.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { METADATA } from '../../../src/kafka/requests/metadata.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import { type Change, TopicStory } from './story.ts';

@@ -1,7 +1,7 @@
 // What must never happen to a partitioned topic: a client sees only some of its partitions, it loses a partition or a
 // record, a partition has other settings than its topic, or a missing partition is recreated silently.
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
 import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { NONE } from '../../../src/wire/limits.ts';

@@ -1,6 +1,6 @@
 // Simulated nodes with `--kafka`, on which a test changes partitioned topics and interrupts those changes.
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { METADATA } from '../../../src/kafka/requests/metadata.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';

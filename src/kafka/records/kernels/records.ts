@@ -4,10 +4,10 @@
 // response's first, and at a header whose name is not ASCII or may be that of the list of null headers.
 import { RECORD_FIXED_SIZE } from '../../../wire/limits.ts';
 import { RECORD_HEADERS, RECORD_KEY, RECORD_NULL_VALUE } from '../../../wire/record.ts';
-import { NULL_LIST_NAME } from '../null-headers.ts';
-import type { Code, Local, Value } from './assembler.ts';
-import * as wasm from './assembler.ts';
-import { Kernel } from './kernel.ts';
+import { NULL_LIST_NAME } from '../../../kafka-wire/null-headers.ts';
+import type { Code, Local, Value } from '../../../kafka-wire/kernels/assembler.ts';
+import * as wasm from '../../../kafka-wire/kernels/assembler.ts';
+import { Kernel } from '../../../kafka-wire/kernels/kernel.ts';
 
 const { add, and, copy, divide, equal, exit, greater, leadingZeros, less, load8, load32, or } = wasm;
 const { repeatWhile, rotateLeft, shiftLeft, signedLess, signedShiftRight, shiftRight } = wasm;

@@ -1,6 +1,6 @@
 // Decodes the elements of one snappy block. The memory has the block's output, and then its input.
-import * as wasm from './assembler.ts';
-import { Kernel } from './kernel.ts';
+import * as wasm from '../../../kafka-wire/kernels/assembler.ts';
+import { Kernel } from '../../../kafka-wire/kernels/kernel.ts';
 
 const { add, and, copy, equal, exit, greater, less, load8, load16, load32, or } = wasm;
 const { repeatWhile, shiftLeft, shiftRight, store8, subtract, when } = wasm;

@@ -1,7 +1,7 @@
 // A seeded sequence of steps on a few topics. The steps depend only on the seed and on the servers' results.
 import { setTimeout as delay } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
-import { KafkaCode } from '../../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../../src/kafka-wire/errors.ts';
 import { encodeBatch } from '../../../kafka/support/batches.ts';
 import { KafkaClient } from '../../../kafka/support/client.ts';
 import { createTopic } from '../../../kafka/support/server.ts';

@@ -1,6 +1,6 @@
 // The requests of the differential test. Both servers get them through this class.
 import { setTimeout as delay } from 'node:timers/promises';
-import { KafkaCode } from '../../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../../src/kafka-wire/errors.ts';
 import {
   DESCRIBE_ACLS,
   LIST_PARTITION_REASSIGNMENTS,

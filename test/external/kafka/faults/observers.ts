@@ -1,10 +1,10 @@
 // Reads the requests and responses that pass the proxies, to tell a client's own repetitions from a fault of the server.
 import type { Socket } from 'node:net';
-import { KafkaCode } from '../../../../src/kafka/protocol/errors.ts';
-import { MessageReader } from '../../../../src/kafka/protocol/schema.ts';
+import { KafkaCode } from '../../../../src/kafka-wire/errors.ts';
+import { MessageReader } from '../../../../src/kafka-wire/schema.ts';
 import { sequenceOf } from '../../../../src/kafka/records/decode.ts';
 import { decompress } from '../../../../src/kafka/records/decompress.ts';
-import { AT_ATTRIBUTES, Attribute, HEADER_SIZE } from '../../../../src/kafka/records/format.ts';
+import { AT_ATTRIBUTES, Attribute, HEADER_SIZE } from '../../../../src/kafka-wire/format.ts';
 import { isFlexible, type KafkaApi } from '../../../../src/kafka/requests/api.ts';
 import { OFFSET_COMMIT } from '../../../../src/kafka/requests/offset-commit.ts';
 import { PRODUCE } from '../../../../src/kafka/requests/produce.ts';

@@ -1,6 +1,6 @@
 // Four senders that rely on deduplication: a named producer, Kafka's producer, idempotency keys and an origin cursor.
 // After the remedy they resend their records. A record must be stored again only if it was cut from the log's end.
-import { KafkaCode } from '../../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../../src/kafka-wire/errors.ts';
 import { PRODUCE } from '../../../../src/kafka/requests/produce.ts';
 import { ORIGINS } from '../../../../src/replica/modules/forwards/origins.ts';
 import { SENDERS } from '../../../../src/replica/modules/forwards/senders.ts';

@@ -1,5 +1,5 @@
 // A table with ordered compaction. Kafka's consumers must reach its end, and find each key at its original offset.
-import { KafkaCode } from '../../../../src/kafka/protocol/errors.ts';
+import { KafkaCode } from '../../../../src/kafka-wire/errors.ts';
 import { FETCH } from '../../../../src/kafka/requests/fetch.ts';
 import { ControlType } from '../../../../src/replica/control.ts';
 import { COMPACTION_LAG } from '../../../../src/replica/modules/kafka/compaction-lag.ts';

@@ -1,6 +1,6 @@
 // CRC-32C (Castagnoli), the checksum of Kafka's record batches. Node has only the IEEE polynomial, so this file
 // computes it with tables, 16 bytes per step. A kernel shortens a long input first.
-import { viewOf } from '../../wire/bytes.ts';
+import { viewOf } from '../wire/bytes.ts';
 import { foldForCrc } from './kernels/crc32c.ts';
 
 const POLYNOMIAL = 0x82f6_3b78;

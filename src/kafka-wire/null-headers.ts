@@ -2,8 +2,8 @@
 // last header that lists their indexes, such as `0,2`. A Fetch removes that header and restores the nulls.
 //
 // A client time of 0 means that a record has none, so the list also marks Kafka's timestamp 0, which is stored as 1.
-import { readU16 } from '../../wire/bytes.ts';
-import type { RecordReader } from '../../wire/record.ts';
+import { readU16 } from '../wire/bytes.ts';
+import type { RecordReader } from '../wire/record.ts';
 
 export const NULL_LIST_NAME: Buffer = Buffer.from('sidelog-null-headers');
 /** A list of this many indexes always fits a header's value. */

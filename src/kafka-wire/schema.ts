@@ -1,7 +1,7 @@
 // Declares the layouts of Kafka's requests and responses. One declaration covers all served versions of a message,
 // both directions, and both encodings. In the flexible encoding, lengths are varints and each struct ends with tagged
 // fields, which sidelog skips and never sends.
-import { isUtf8Range, Writer, unpooled } from '../../wire/bytes.ts';
+import { isUtf8Range, Writer, unpooled } from '../wire/bytes.ts';
 import { MalformedError } from './errors.ts';
 
 /** The array elements of one request, over all nesting levels. Each element becomes an object or a string. */

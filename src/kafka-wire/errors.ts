@@ -1,5 +1,5 @@
 // Kafka's error codes, and the code that stands for each of sidelog's errors.
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 
 export const KafkaCode = {
   NONE: 0,
