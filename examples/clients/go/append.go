@@ -79,8 +79,10 @@ func (c *Client) Append(ctx context.Context, log string, record Record, options 
 	if o.replaces && (o.key == nil || o.due == nil) {
 		return Receipt{}, permanent(InvalidArgument, "Replace needs an IdempotencyKey, and At or After")
 	}
-	body, err := record.encode()
-	if err != nil {
+	body := borrowBody()
+	defer bodies.Put(body)
+	var err error
+	if *body, err = record.appendTo(*body); err != nil {
 		return Receipt{}, err
 	}
 	o.fingerprint = fingerprintField(record, o)
@@ -90,7 +92,7 @@ func (c *Client) Append(ctx context.Context, log string, record Record, options 
 		if err != nil {
 			return Receipt{}, err
 		}
-		receipt, err := pool.appendTo(ctx, pin, body, o)
+		receipt, err := pool.appendTo(ctx, pin, *body, o)
 		if pin == nil || !errors.Is(err, LogChanged) || errors.Is(err, ErrOutcomeUnknown) {
 			if o.key == nil {
 				err = unrepeatable(err)
@@ -132,7 +134,7 @@ func (p *producerPool) schedule(ctx context.Context, pin, body message, o append
 	if o.replaces { // a resent request could undo a later replacement
 		due[0], r.needs, r.isUnsafeToRepeat = due[0]|flagReplace, r.needs|featureScheduleIDs, true
 	}
-	r.payload = message{}.text(p.log).raw(due).sized(ext).raw(encodeBatch(body, 1, sequence{}))
+	r.payload, r.body = message{}.text(p.log).raw(due).sized(ext).batchHeader(body, 1, sequence{}), body
 	var uid []byte
 	r.parse = func(answer *reader) {
 		flags, id, _, dueMs := answer.u8(), answer.u64(), answer.u32(), answer.u64()
@@ -156,9 +158,9 @@ func (p *producerPool) schedule(ctx context.Context, pin, body message, o append
 
 func (p *producerPool) appendOnce(ctx context.Context, pin, body message, o appendOptions) (receipt Receipt, err error) {
 	r := &request{op: opAppendOnce, needs: featureIdempotency, acceptsNewCluster: true, isUnsafeToRepeat: pin == nil}
-	r.hasCallerKey = true
+	r.hasCallerKey, r.body = true, body
 	r.payload = message{}.text(p.log).bytes(o.key).u64(none).u64(noFence).
-		sized(append(slices.Clip(pin), o.fingerprint...)).raw(encodeBatch(body, 1, sequence{}))
+		sized(append(slices.Clip(pin), o.fingerprint...)).batchHeader(body, 1, sequence{})
 	var ext map[uint16][]byte
 	r.parse = func(answer *reader) { receipt, ext = readReceipt(answer) }
 	if err = p.client.call(ctx, r); err == nil {

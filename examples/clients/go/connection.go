@@ -39,7 +39,7 @@ type connection struct {
 	mu       sync.Mutex
 	slots    map[uint32]*slot
 	lastID   uint32
-	output   net.Buffers
+	output   outputQueue
 	hasSent  bool // since the last tick of watchSilence
 	draining bool // it takes no new requests, and ends with its last answer
 	endedAt  time.Time
@@ -76,8 +76,8 @@ func newConnection(socket net.Conn, mayLeave func() bool) *connection {
 }
 
 // send queues a request. For an append, the caller must have acquired its share of the window.
-func (c *connection) send(op uint8, payload message) (*slot, error) {
-	share := windowShare(op, payload)
+func (c *connection) send(op uint8, payload, body message) (*slot, error) {
+	share := windowShare(op, len(payload)+len(body))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.endedAt.IsZero() || c.draining && share > 0 {
@@ -87,7 +87,7 @@ func (c *connection) send(op uint8, payload message) (*slot, error) {
 	c.lastID = c.lastID%math.MaxUint32 + 1
 	s := &slot{op: op, id: c.lastID, share: share, sentAt: time.Now(), filled: make(chan struct{})}
 	c.slots[s.id] = s
-	c.queue(op, 0, s.id, payload)
+	c.queue(op, 0, s.id, payload, body)
 	return s, nil
 }
 
@@ -95,14 +95,15 @@ func (c *connection) cancel(s *slot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.slots[s.id] == s {
-		c.queue(opCancel, 0, s.id, message{}.sized(nil))
+		c.queue(opCancel, 0, s.id, message{}.sized(nil), nil)
 	}
 }
 
 // queue needs the lock.
-func (c *connection) queue(op, flags uint8, id uint32, payload message) {
-	frame := make(message, 0, 12+len(payload))
-	c.output = append(c.output, frame.u32(uint32(8+len(payload))).u8(op).u8(flags).u16(0).u32(id).raw(payload))
+func (c *connection) queue(op, flags uint8, id uint32, payload, body message) {
+	c.output.add(make(message, 0, 12).u32(uint32(8 + len(payload) + len(body))).u8(op).u8(flags).u16(0).u32(id))
+	c.output.add(payload)
+	c.output.add(body)
 	c.hasSent = true
 	select {
 	case c.wake <- struct{}{}:
@@ -155,6 +156,7 @@ func (c *connection) writeFrames() {
 		<-c.ended
 		c.socket.Close()
 	}()
+	var output outputQueue
 	for {
 		select {
 		case <-c.ended:
@@ -165,10 +167,9 @@ func (c *connection) writeFrames() {
 		// queue their requests, which then share one system call, and usually one sync on the server.
 		runtime.Gosched()
 		c.mu.Lock()
-		output := c.output
-		c.output = nil
+		output, c.output = c.output, output
 		c.mu.Unlock()
-		if _, err := output.WriteTo(c.socket); err != nil {
+		if err := output.flush(c.socket); err != nil {
 			return // the reader meets the end too, and may first find the server's reason
 		}
 	}
@@ -206,7 +207,7 @@ func (c *connection) watchSilence() {
 			sincePing += tick
 		case seemsIdle || awaitsAnswers && silent >= silence:
 			sincePing = tick
-			c.send(opPing, message{}.bytes(nil).sized(nil))
+			c.send(opPing, message{}.bytes(nil).sized(nil), nil)
 		}
 	}
 }
@@ -280,7 +281,7 @@ func (c *connection) takeRequest(op uint8, id uint32, payload *reader) error {
 	defer c.mu.Unlock()
 	switch op {
 	case opPing:
-		c.queue(opPing, flagResponse, id, message{}.bytes(payload.bytes()).sized(nil))
+		c.queue(opPing, flagResponse, id, message{}.bytes(payload.bytes()).sized(nil), nil)
 	case opGoAway:
 		if why := readError(payload.u16(), payload); why.Class&classFatal != 0 {
 			return why

@@ -176,11 +176,10 @@ func (c *Client) AppendIf(ctx context.Context, log string, when Conditions, reco
 	}
 	var body message
 	for _, record := range records {
-		encoded, err := record.encode()
-		if err != nil {
+		var err error
+		if body, err = record.appendTo(body); err != nil {
 			return BatchReceipt{}, err
 		}
-		body = body.raw(encoded)
 	}
 	pin, err := c.requireKeyedPin(ctx, log, when)
 	if err != nil {
@@ -195,7 +194,7 @@ func (c *Client) AppendIf(ctx context.Context, log string, when Conditions, reco
 	}
 	var first Receipt
 	r := &request{op: opAppendIf, needs: featureKeys, parse: func(answer *reader) { first, _ = readReceipt(answer) }}
-	r.payload = payload.sized(pin).raw(encodeBatch(body, len(records), sequence{}))
+	r.payload, r.body = payload.sized(pin).batchHeader(body, len(records), sequence{}), body
 	if err := c.call(ctx, r); err != nil {
 		if when.AppendID == 0 {
 			err = unrepeatable(err)

@@ -56,23 +56,24 @@ func (p *Producer) AppendContext(ctx context.Context, records ...Record) error {
 }
 
 func (p *Producer) sendAll(ctx context.Context, records []Record) (stored int, err error) {
-	var body message
+	body := borrowBody()
+	defer bodies.Put(body)
 	count := 0
 	for _, record := range records {
-		encoded, err := record.encode()
-		if err != nil {
+		start := len(*body)
+		if *body, err = record.appendTo(*body); err != nil {
 			return stored, err
 		}
-		if count > 0 && (batchHead+len(body)+len(encoded) > p.maxBatch || count == math.MaxUint16) {
-			if _, err := p.send(ctx, body, count); err != nil {
+		if count > 0 && (batchHead+len(*body) > p.maxBatch || count == math.MaxUint16) {
+			if _, err := p.send(ctx, (*body)[:start], count); err != nil {
 				return stored, err
 			}
-			stored, body, count = stored+count, nil, 0
+			stored, count, *body = stored+count, 0, append((*body)[:0], (*body)[start:]...)
 		}
-		body, count = body.raw(encoded), count+1
+		count++
 	}
 	if count > 0 {
-		if _, err := p.send(ctx, body, count); err != nil {
+		if _, err := p.send(ctx, *body, count); err != nil {
 			return stored, err
 		}
 	}
@@ -114,10 +115,10 @@ func (p *Producer) send(ctx context.Context, body message, count int) (uint64, e
 
 func (p *Producer) produce(ctx context.Context, body message, count int) (offset uint64, wasInDoubt bool, err error) {
 	const fixedSize = 26 // of the fields before the batch
-	batch := encodeBatch(body, count, p.next)
-	head := make(message, 0, fixedSize+len(p.log)+len(p.sameLog)+len(batch))
+	head := make(message, 0, fixedSize+len(p.log)+len(p.sameLog)+batchHead)
 	head = head.text(p.log).u16(0).u32(uint32(wholeMs(commitTimeout))).u64(none).u64(noFence).sized(p.sameLog)
-	r := &request{op: opProduce, payload: head.raw(batch), acceptsNewCluster: p.isPooled}
+	r := &request{op: opProduce, payload: head.batchHeader(body, count, p.next), body: body}
+	r.acceptsNewCluster = p.isPooled
 	r.parse = func(answer *reader) {
 		receipt, _ := readReceipt(answer)
 		offset = receipt.Offset

@@ -87,20 +87,22 @@ func (c *Client) clusterOfOffsets(log string) clusterID {
 }
 
 type reading struct {
-	client      *Client
-	log         string
-	next        uint64
-	sameLog     message
-	cluster     clusterID
-	follows     bool
-	onDamage    func(error) error
-	term        uint64          // of the record before next
-	onRead      func(termRange) // nil for a read that only identifies the log
-	hasResponse bool
-	canRollBack bool
-	logStart    uint64 // from the latest response
-	trackedTerm *uint64
-	optionErr   error
+	client       *Client
+	log          string
+	next         uint64
+	sameLog      message
+	cluster      clusterID
+	follows      bool
+	onDamage     func(error) error
+	term         uint64          // of the record before next
+	onRead       func(termRange) // nil for a read that only identifies the log
+	hasResponse  bool
+	canRollBack  bool
+	logStart     uint64 // from the latest response
+	committedEnd uint64 // from the latest response
+	early        *earlyRead
+	trackedTerm  *uint64
+	optionErr    error
 }
 
 func newReading(client *Client, log string, options []ReadOption) (*reading, error) {
@@ -127,7 +129,11 @@ func (r *reading) note(records termRange) {
 }
 
 func (r *reading) run(ctx context.Context, each func(Record) error) error {
-	for {
+	readingAhead, stop := context.WithCancel(ctx)
+	defer r.finishEarlyRead()
+	defer stop()
+	// Many readers stop within their first page.
+	for isFirst := true; ; isFirst = false {
 		origin, offset := uint8(fromOffset), r.next
 		if r.next == Earliest {
 			origin, offset = fromEarliest, 0
@@ -135,6 +141,9 @@ func (r *reading) run(ctx context.Context, each func(Record) error) error {
 		batches, err := r.fetch(ctx, origin, offset)
 		if err != nil || len(batches.rest) == 0 && !r.follows {
 			return err
+		}
+		if !isFirst {
+			r.readAhead(readingAhead, batches.rest)
 		}
 		for len(batches.rest) > 0 {
 			if err := r.deliver(ctx, batches, each); err != nil {
@@ -144,18 +153,22 @@ func (r *reading) run(ctx context.Context, each func(Record) error) error {
 	}
 }
 
-// fetch returns batches, and notes the offset to begin with and which log it is.
-func (r *reading) fetch(ctx context.Context, origin uint8, offset uint64) (*reader, error) {
-	q, batches := &request{op: opFetch, cluster: r.cluster, patience: r.patience()}, &reader{}
+func (r *reading) fetchRequest(origin uint8, offset, prevTerm uint64) *request {
+	q := &request{op: opFetch, cluster: r.cluster, patience: r.patience()}
 	q.acceptsNewCluster = r.client.isForgotten(r.log)
 	// A long wait needs the log's identity and term, or a retry could miss a replacement or a rollback.
 	if r.follows && r.hasResponse {
 		q.wait = longPoll
 	}
-	q.payload = fetchPayload(r.log, origin, offset, q.wait, withPrevTerm(r.sameLog, r.term))
+	q.payload = fetchPayload(r.log, origin, offset, q.wait, withPrevTerm(r.sameLog, prevTerm))
+	return q
+}
+
+// fetch returns batches, and notes the offset to begin with and which log it is.
+func (r *reading) fetch(ctx context.Context, origin uint8, offset uint64) (*reader, error) {
+	q, batches := r.fetchRequest(origin, offset, r.term), &reader{}
 	q.parse = func(answer *reader) {
-		r.next, r.logStart = answer.u64(), answer.u64()
-		answer.u64() // committed_end
+		r.next, r.logStart, r.committedEnd = answer.u64(), answer.u64(), answer.u64()
 		ext := answer.ext()
 		r.sameLog, r.hasResponse = sameLog(ext, r.sameLog), true
 		var term uint64
@@ -166,7 +179,7 @@ func (r *reading) fetch(ctx context.Context, origin uint8, offset uint64) (*read
 		r.client.readClusters.Store(r.log, q.cluster)
 		r.client.remember(r.log, r.sameLog)
 	}
-	return batches, r.client.call(ctx, q)
+	return batches, r.send(ctx, q)
 }
 
 func fetchPayload(log string, origin uint8, offset uint64, wait time.Duration, pin message) message {

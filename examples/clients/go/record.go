@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"math"
+	"slices"
 	"time"
 	"unicode/utf8"
 )
@@ -34,36 +35,64 @@ type Header struct {
 	Value []byte
 }
 
-// encode refuses every record that a reader in any language would report as corrupt. The server does not check these.
-func (r Record) encode() (message, error) {
-	if r.Time > timeMax {
-		const rule = "a record's Time must be below 2^53, in milliseconds since 1970 or 0 if it is unknown"
-		return nil, permanent(InvalidArgument, "%s, not %d", rule, r.Time)
-	}
-	var flags uint8
-	var fields message
-	longest := max(len(r.Key), len(r.Headers))
+func (r Record) encode() (message, error) { return r.appendTo(nil) }
+
+// size returns the number of bytes that appendTo adds.
+func (r Record) size() int {
+	size := 13 + len(r.Value) // with the length, the flags and the time
 	if r.Key != nil {
-		flags, fields = hasKey, fields.sized(r.Key)
+		size += 2 + len(r.Key)
 	}
 	if len(r.Headers) > 0 {
-		flags, fields = flags|hasHeaders, fields.u16(uint16(len(r.Headers)))
+		size += 2
 	}
 	for _, header := range r.Headers {
+		size += 4 + len(header.Name) + len(header.Value)
+	}
+	return size
+}
+
+// check refuses every record that a reader in any language would report as corrupt. The server does not check these.
+func (r Record) check() error {
+	if r.Time > timeMax {
+		const rule = "a record's Time must be below 2^53, in milliseconds since 1970 or 0 if it is unknown"
+		return permanent(InvalidArgument, "%s, not %d", rule, r.Time)
+	}
+	longest := max(len(r.Key), len(r.Headers))
+	for _, header := range r.Headers {
 		if !utf8.ValidString(header.Name) {
-			return nil, permanent(InvalidArgument, "a header's name must be valid UTF-8, not %.100q", header.Name)
+			return permanent(InvalidArgument, "a header's name must be valid UTF-8, not %.100q", header.Name)
 		}
-		fields = fields.text(header.Name).sized(header.Value)
 		longest = max(longest, len(header.Name), len(header.Value))
 	}
 	if longest > math.MaxUint16 {
-		return nil, permanent(InvalidArgument, "a key or header has at most 65,535 bytes, a record as many headers")
+		return permanent(InvalidArgument, "a key or header has at most 65,535 bytes, a record as many headers")
+	}
+	return nil
+}
+
+// appendTo adds the encoded record to body.
+func (r Record) appendTo(body message) (message, error) {
+	if err := r.check(); err != nil {
+		return body, err
+	}
+	size, flagsAt := r.size(), len(body)+4
+	body = slices.Grow(body, size).u32(uint32(size - 4)).u8(0).u64(r.Time)
+	if r.Key != nil {
+		body[flagsAt] |= hasKey
+		body = body.sized(r.Key)
+	}
+	if len(r.Headers) > 0 {
+		body[flagsAt] |= hasHeaders
+		body = body.u16(uint16(len(r.Headers)))
+	}
+	for _, header := range r.Headers {
+		body = body.text(header.Name).sized(header.Value)
 	}
 	if r.Value == nil {
-		flags |= hasNoValue
+		body[flagsAt] |= hasNoValue
 	}
-	size := 9 + len(fields) + len(r.Value)
-	return make(message, 0, 4+size).u32(uint32(size)).u8(flags).u64(r.Time).raw(fields).raw(r.Value), nil
+	return body.raw(r.Value), nil
 }
 
 func decodeRecord(data []byte, offset uint64) (Record, error) {
@@ -73,7 +102,9 @@ func decodeRecord(data []byte, offset uint64) (Record, error) {
 		record.Key = r.sized()
 	}
 	if flags&hasHeaders != 0 {
-		for left := r.u16(); left > 0 && r.err == nil; left-- {
+		left := r.u16()
+		record.Headers = slices.Grow(record.Headers, min(int(left), len(r.rest)/4))
+		for ; left > 0 && r.err == nil; left-- {
 			record.Headers = append(record.Headers, Header{string(r.sized()), r.sized()})
 		}
 	}
@@ -92,14 +123,16 @@ type sequence struct {
 	epoch         uint16
 }
 
-func encodeBatch(body []byte, count int, s sequence) message {
+// batchHeader adds the header of a batch. The request's body must have the records.
+func (m message) batchHeader(body []byte, count int, s sequence) message {
 	const headCRCAt, bodyCRCAt = 4, 40
-	batch := make(message, bodyCRCAt+4, batchHead+len(body)) // the server fills in the zeros
-	copy(batch, "SLB1")
-	batch = batch.u32(uint32(len(body))).u32(uint32(count)).u16(0).u16(s.epoch).u64(s.producer).u64(s.seq).raw(body)
-	binary.BigEndian.PutUint32(batch[bodyCRCAt:], crc32.ChecksumIEEE(batch[bodyCRCAt+4:]))
-	binary.BigEndian.PutUint32(batch[headCRCAt:], crc32.ChecksumIEEE(batch[headCRCAt+4:batchHead]))
-	return batch
+	m = append(append(m, "SLB1"...), make([]byte, bodyCRCAt)...) // the server fills in the zeros
+	m = m.u32(uint32(len(body))).u32(uint32(count)).u16(0).u16(s.epoch).u64(s.producer).u64(s.seq)
+	header := m[len(m)-batchHead:]
+	bodyCRC := crc32.Update(crc32.ChecksumIEEE(header[bodyCRCAt+4:]), crc32.IEEETable, body)
+	binary.BigEndian.PutUint32(header[bodyCRCAt:], bodyCRC)
+	binary.BigEndian.PutUint32(header[headCRCAt:], crc32.ChecksumIEEE(header[headCRCAt+4:]))
+	return m
 }
 
 // A storedBatch is a batch whose checksums are valid.

@@ -20,6 +20,7 @@ const (
 type request struct {
 	op       uint8
 	payload  message
+	body     message // the records of an append, which follow payload
 	parse    func(*reader)
 	needs    uint64        // feature bits
 	wait     time.Duration // for how long it asks the server to wait
@@ -129,14 +130,15 @@ func (r *request) sendOnce(ctx context.Context, on *connection, patience time.Du
 		return permanent(WrongCluster, "the server was replaced by one with different data")
 	case r.needs&^on.features != 0:
 		return permanent(UnsupportedFeature, "the server is too old for this request: upgrade it")
-	case len(payload)+8 > on.maxFrame:
+	case len(payload)+len(r.body)+8 > on.maxFrame:
 		return permanent(BatchTooLarge, "the server takes at most %d bytes at once", on.maxBatch)
 	}
-	if err := on.window.acquire(ctx, windowShare(r.op, payload), max(patience, answerTimeout)); err != nil {
+	share := windowShare(r.op, len(payload)+len(r.body))
+	if err := on.window.acquire(ctx, share, max(patience, answerTimeout)); err != nil {
 		return err
 	}
 	r.cluster = on.cluster
-	s, err := on.send(r.op, payload)
+	s, err := on.send(r.op, payload, r.body)
 	if err != nil {
 		return err
 	}
@@ -158,7 +160,12 @@ func (r *request) sendOnce(ctx context.Context, on *connection, patience time.Du
 	if s.err != nil {
 		return s.err
 	}
-	answer := &reader{rest: s.payload}
+	return r.accept(on, s.payload)
+}
+
+// accept parses a successful response. A malformed one ends its connection.
+func (r *request) accept(on *connection, response []byte) error {
+	answer := &reader{rest: response}
 	if r.parse(answer); answer.err != nil {
 		err := violation("its answer to op %02x: %w", r.op, answer.err)
 		on.end(err)

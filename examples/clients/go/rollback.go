@@ -31,7 +31,7 @@ func (r termRange) followedBy(later termRange) termRange {
 	return termRange{min(r.start, later.start), max(r.end, later.end), r.term}
 }
 
-// rangeOfBatch requires that the batch's header has been verified.
+// rangeOfBatch requires a complete header. The result is reliable only if that header has been verified.
 func rangeOfBatch(batch []byte) termRange {
 	start, count := binary.BigEndian.Uint64(batch[24:]), binary.BigEndian.Uint32(batch[48:])
 	return termRange{start, start + uint64(count), binary.BigEndian.Uint64(batch[16:])}

@@ -26,10 +26,10 @@ func newAppendWindow() *appendWindow {
 }
 
 // windowShare returns the bytes of the window that a request uses.
-func windowShare(op uint8, payload message) int {
+func windowShare(op uint8, size int) int {
 	switch op {
 	case opProduce, opAppendOnce, opAppendIf, opSchedule:
-		return min(len(payload), windowMin)
+		return min(size, windowMin)
 	}
 	return 0
 }

@@ -94,7 +94,10 @@ func (m message) sized(b []byte) message { return m.u16(uint16(len(b))).raw(b) }
 func (m message) bytes(b []byte) message { return m.u32(uint32(len(b))).raw(b) }
 
 // text cuts what has no room. No name may be that long, so the server still refuses it.
-func (m message) text(s string) message { return m.sized([]byte(s[:min(len(s), math.MaxUint16)])) }
+func (m message) text(s string) message {
+	s = s[:min(len(s), math.MaxUint16)]
+	return append(m.u16(uint16(len(s))), s...)
+}
 
 func (m message) flag(isSet bool) message {
 	if isSet {
