@@ -37,6 +37,7 @@ import queue
 import random
 import re
 import secrets
+import select
 import selectors
 import signal
 import socket
@@ -60,7 +61,7 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
-from struct import pack, unpack, unpack_from
+from struct import Struct, pack, unpack, unpack_from
 from typing import Any, Literal, NamedTuple, NoReturn, TYPE_CHECKING, TypedDict, Unpack, cast, overload
 
 
@@ -168,6 +169,8 @@ class Fields:
 
 
 def to_bytes(what: str, value: Any) -> bytes:
+    if type(value) is bytes:
+        return value
     if isinstance(value, str):
         return value.encode()
     if isinstance(value, (bytes, bytearray, memoryview)):
@@ -178,7 +181,7 @@ def to_bytes(what: str, value: Any) -> bytes:
 def sized(what: str, data: bytes) -> bytes:
     if len(data) > 65535:
         raise ValueError(f"{what} has at most 65,535 bytes")
-    return pack(">H", len(data)) + data
+    return len(data).to_bytes(2) + data
 
 
 def long_bytes(data: bytes) -> bytes:
@@ -491,6 +494,8 @@ class Request[T]:
     was_in_doubt: bool = False  # an earlier attempt may have taken effect
     delay: float = 0  # seconds to pause before the first attempt
     server_features: int = 0  # the features of the connection that carried the last attempt
+    is_read_ahead: bool = False  # the session only starts `attempt`, and returns None at once
+    attempt: Any = None  # the I/O layer's state of a read that was sent ahead
 
     def allows_second_call(self) -> bool:
         return self.is_repeatable if self.is_call_repeatable is None else self.is_call_repeatable
@@ -508,9 +513,18 @@ def raw(fields: Fields) -> bytes:
     return fields.data
 
 
+@functools.cache
 def numbers(layout: str) -> Callable[[Fields], tuple[Any, ...]]:
     """Returns a parser for a response that has only numbers. The last item of its result is the ext block."""
-    return lambda fields: (*fields.numbers(layout), fields.end())
+    with_empty_ext = struct.Struct(f">{layout}2x")
+
+    def parse(fields: Fields) -> tuple[Any, ...]:
+        data = fields.data
+        if len(data) == with_empty_ext.size and fields.at == 0 and data.endswith(NO_EXT):
+            return (*with_empty_ext.unpack(data), {})
+        return (*fields.numbers(layout), fields.end())
+
+    return parse
 
 
 def outcomes(count: int) -> Callable[[Fields], bytes]:
@@ -839,10 +853,6 @@ class TermRange(NamedTuple):
         return TermRange(min(self.start, later.start), max(self.end, later.end), self.term)
 
 
-def term_of_batch(header: bytes) -> int:
-    return int(unpack_from(">Q", header, 16)[0])
-
-
 def reported_term(ext: dict[int, bytes]) -> int | None:
     """The term of the record before a read's start. Only a log that can roll back reports it."""
     return int(unpack(">Q", ext[_TLV_PREV_TERM])[0]) if _TLV_PREV_TERM in ext else None
@@ -1024,6 +1034,10 @@ _BATCH_RECORDS_MAX = 65535
 _COPY_PRODUCER = pack(">HQ", 2, 2**53 - 3)  # the epoch and producer id of a batch of copies
 _new_encoder = functools.partial(json.JSONEncoder, separators=(",", ":"), allow_nan=False, ensure_ascii=False)
 _JSON = _new_encoder()
+_RUN_SIZE = 64 << 10  # the bytes of batches after which `decode_run` returns
+_record_header = Struct(">IBQ").unpack_from
+_batch_header = Struct(">4sI8xQQQIIIH10s8x").unpack_from
+_batch_size = Struct(">44xI").unpack_from
 
 Headers = Mapping[str, Text] | Iterable[tuple[str, Text]]
 
@@ -1038,10 +1052,10 @@ class _RecordFields(NamedTuple):
 class Record(_RecordFields):
     """A tuple of value, key, time and offset. Its other fields, such as `headers`, are attributes only."""
 
-    headers: tuple[tuple[str, bytes], ...] = ()
     append_time: int = 0  # when the leader appended the record, in Unix milliseconds; 0 before that
-    term: int = 0  # the leader's term when it appended the record; only `consume` sets it
+    term: int = 0  # the leader's term when it appended the record; `consume` sets it
     copy: bool = False  # compaction has appended this unchanged record again; `time` has the original's time
+    _header_block = b"\0\0"  # the encoded headers of a record that was read; their lengths are validated
 
     def __new__(
         cls,
@@ -1051,11 +1065,28 @@ class Record(_RecordFields):
         offset: int = -1,
         headers: Headers = (),
     ) -> Record:
-        record = super().__new__(cls, value, key, time, offset)
+        record = tuple.__new__(cls, (value, key, time, offset))
         if headers:
-            pairs = headers.items() if isinstance(headers, Mapping) else headers
-            record.headers = tuple((name, to_bytes("a header's value", data)) for name, data in pairs)
+            pairs = headers.items() if isinstance(headers, (dict, Mapping)) else headers
+            record.headers = tuple([(name, to_bytes("a header's value", data)) for name, data in pairs])
         return record
+
+    @functools.cached_property
+    def headers(self) -> tuple[tuple[str, bytes], ...]:
+        """The names and values of the headers, in order. A name may repeat."""
+        block, at, found = self._header_block, 2, []
+        while at < len(block):
+            name_end = at + 2 + block[at] * 256 + block[at + 1]
+            end = name_end + 2 + block[name_end] * 256 + block[name_end + 1]
+            found.append((block[at + 2 : name_end].decode("utf-8", "replace"), block[name_end + 2 : end]))
+            at = end
+        return tuple(found)
+
+    def __getstate__(self) -> dict[str, Any]:
+        """A pickle has the decoded headers, so that it does not depend on a private attribute."""
+        state = {**vars(self), "headers": self.headers}
+        state.pop("_header_block", None)
+        return state
 
     def _replace(self, **changes: Any) -> Record:
         record = Record(**{**self._asdict(), "headers": self.headers, **changes})
@@ -1074,21 +1105,32 @@ def encode_json(value: object, convert: Callable[[Any], Any] | None = None) -> b
 
 
 def encode(record: Record) -> bytes:
-    rest = b"" if record.key is None else sized("a key", to_bytes("a key", record.key))
-    if record.headers:
-        rest += pack(">H", ranged("the number of headers", len(record.headers), 1, 65535))
-        rest += b"".join(text(name) + sized("a header's value", value) for name, value in record.headers)
-    rest += b"" if record.value is None else to_bytes("a record's value", record.value)
-    flags = (
-        (record.key is not None) * KEY | bool(record.headers) * HEADERS | (record.value is None) * NO_VALUE
-    )
-    return pack(">IBQ", 9 + len(rest), flags, ranged("a record's time", record.time, 0, 2**53 - 1)) + rest
+    value, key, time, _ = record
+    return encode_fields(value, key, record.headers, ranged("a record's time", time, 0, U64_MAX))
+
+
+def encode_fields(value: Text | None, key: Text | None, headers: Headers, time: int = 0) -> bytes:
+    """Encodes a record that has no `Record` object."""
+    flags, parts = 0, []
+    if key is not None:
+        flags, parts = KEY, [sized("a key", to_bytes("a key", key))]
+    if headers and (pairs := list(headers.items() if isinstance(headers, (dict, Mapping)) else headers)):
+        flags |= HEADERS
+        parts.append(ranged("the number of headers", len(pairs), 1, 65535).to_bytes(2))
+        for name, data in pairs:
+            parts.append(sized("a name", name.encode()))
+            parts.append(sized("a header's value", to_bytes("a header's value", data)))
+    fields = b"".join(parts)
+    if value is None:
+        return pack(">IBQ", 9 + len(fields), flags | NO_VALUE, time) + fields
+    value = to_bytes("a record's value", value)
+    return pack(">IBQ", 9 + len(fields) + len(value), flags, time) + fields + value
 
 
 def encode_batch(records: list[bytes], producer: int, epoch: int, seq: int) -> bytes:
     body = b"".join(records)
-    covered = pack(">IIHHQQ", len(body), len(records), 0, epoch, producer, seq) + body
-    head = bytes(32) + pack(">I", zlib.crc32(covered)) + covered[:28]
+    covered = pack(">IIHHQQ", len(body), len(records), 0, epoch, producer, seq)
+    head = pack(">32xI", zlib.crc32(body, zlib.crc32(covered))) + covered
     return b"SLB1" + pack(">I", zlib.crc32(head)) + head + body
 
 
@@ -1097,49 +1139,141 @@ def _corrupt(why: str) -> DamagedBatch:
 
 
 def decode_record(data: bytes, offset: int, append_time: int = 0) -> Record:
-    fields = Fields(data)
-    flags, stamp = fields.numbers("BQ")
-    key = fields.sized() if flags & KEY else None
-    headers = [(fields.text(), fields.sized()) for _ in range(fields.number("H") if flags & HEADERS else 0)]
-    if flags > 7 or stamp >= 2**53 or flags & NO_VALUE and fields.left:
-        raise struct.error("a record is malformed")
-    record = Record(None if flags & NO_VALUE else data[fields.at :], key, stamp, offset, headers)
-    record.append_time = append_time
-    return record
+    records: list[Record] = []
+    _decode_records(long_bytes(data), 0, 4 + len(data), offset, append_time, 0, records)
+    return records[0]
 
 
-def has_valid_header(batch: bytes) -> bool:
-    return len(batch) >= 72 and batch[:8] == b"SLB1" + pack(">I", zlib.crc32(batch[8:72]))
+def _decode_records(
+    data: bytes, at: int, end: int, offset: int, append_time: int, term: int, records: list[Record]
+) -> None:
+    """Adds the records in `data[at:end]` to `records`. Raises struct.error if one is malformed.
+
+    Readers spend most of their time here, so it avoids `Fields`, `Record()` and every other Python call.
+    """
+    try:
+        while at < end:
+            size, flags, time = _record_header(data, at)
+            record_end = at + 4 + size
+            at += 13
+            key = header_block = None
+            if flags & KEY:
+                key_at = at + 2
+                at = key_at + data[at] * 256 + data[at + 1]
+                key = data[key_at:at]
+            if flags & HEADERS:
+                block_at, left = at, data[at] * 256 + data[at + 1]
+                at += 2
+                while left:
+                    at += 2 + data[at] * 256 + data[at + 1]  # skips the name
+                    at += 2 + data[at] * 256 + data[at + 1]  # skips the value
+                    left -= 1
+                header_block = data[block_at:at]
+            if at > record_end or record_end > end or time > U64_MAX:
+                raise struct.error("a record is malformed")
+            if flags < NO_VALUE:
+                record = tuple.__new__(Record, (data[at:record_end], key, time, offset))
+            elif flags <= 7 and at == record_end:
+                record = tuple.__new__(Record, (None, key, time, offset))
+            else:
+                raise struct.error("a record is malformed")
+            record.append_time = append_time
+            record.term = term
+            if header_block is not None:
+                record._header_block = header_block
+            records.append(record)
+            at = record_end
+            offset += 1
+    except IndexError:
+        raise struct.error("a record is truncated") from None
+
+
+class BatchHeader(NamedTuple):
+    """The fields that locate a batch. They can be trusted only if `is_valid` is true."""
+
+    is_valid: bool
+    term: int
+    first: int
+    next_offset: int
+    size: int  # including the header
+
+    @classmethod
+    def at(cls, page: bytes, at: int) -> BatchHeader:
+        header = page[at : at + BATCH_HEADER_SIZE]
+        magic, head_crc, term, first, _, _, size, count, _, _ = _batch_header(header.ljust(BATCH_HEADER_SIZE))
+        is_valid = len(header) == BATCH_HEADER_SIZE and (magic, head_crc) == (b"SLB1", zlib.crc32(header[8:]))
+        return cls(is_valid, term, first, first + count, BATCH_HEADER_SIZE + size)
+
+    @classmethod
+    def last_in(cls, page: bytes) -> BatchHeader:
+        last, at, at_max = 0, 0, len(page) - BATCH_HEADER_SIZE
+        while at <= at_max:
+            last, at = at, at + BATCH_HEADER_SIZE + _batch_size(page, at)[0]
+        return cls.at(page, last)
+
+
+def decode_run(page: bytes, at: int) -> tuple[list[Record], int]:
+    """Decodes a run of batches with one term and consecutive offsets. Returns its records and its end.
+
+    The run ends before a damaged batch. If the first batch is damaged, the function raises DamagedBatch.
+    """
+    records: list[Record] = []
+    view, crc32, page_size = memoryview(page), zlib.crc32, len(page)
+    _, run_term, run_first, _, _ = BatchHeader.at(page, at)
+    stop, valid_count = min(page_size, at + _RUN_SIZE), 0
+    try:
+        while True:
+            magic, head_crc, term, first, time, body_crc, size, count, packing, origin = _batch_header(
+                page, at
+            )
+            if term != run_term or first != run_first + valid_count:
+                break
+            body_at = at + 72
+            end = body_at + size
+            is_header_valid = magic == b"SLB1" and head_crc == crc32(page[at + 8 : body_at])
+            if not is_header_valid or end > page_size or body_crc != crc32(view[at + 44 : end]):
+                raise _corrupt("its checksum is wrong")
+            if packing:
+                body, stop = (
+                    unpack_body(page[body_at:end], packing),
+                    0,
+                )  # the batch can be far larger unpacked
+                _decode_records(body, 0, len(body), first, time, term, records)
+            else:
+                _decode_records(page, body_at, end, first, time, term, records)
+            if not count or len(records) != valid_count + count:
+                raise _corrupt("its record count does not match its header")
+            if origin == _COPY_PRODUCER:
+                for record in records[valid_count:]:
+                    record.copy = True
+            at = end
+            valid_count += count
+            if at >= stop:
+                break
+    except (DamagedBatch, struct.error, zlib.error) as error:
+        del records[valid_count:]
+        if not records and isinstance(error, DamagedBatch):
+            raise
+        if not records:
+            raise _corrupt("it is truncated or malformed") from error
+    return records, at
 
 
 def decode_batch(batch: bytes) -> list[Record]:
     """Returns the records of a batch. Raises DamagedBatch if the batch is corrupt."""
-    if not has_valid_header(batch):
+    if BatchHeader.at(batch, 0).size != len(batch):
         raise _corrupt("its checksum is wrong")
-    first, append_time, body_crc, size, count, packing = unpack_from(">QQIIIH", batch, 24)
-    if (body_crc, size) != (zlib.crc32(batch[44:]), len(batch) - 72):
-        raise _corrupt("its checksum is wrong")
-    records: list[Record] = []
-    try:
-        body = Fields(unpack_body(batch[72:], packing))
-        while body.left:
-            records.append(decode_record(body.sized("I"), first + len(records), append_time))
-    except (struct.error, zlib.error) as error:
-        raise _corrupt("it is truncated or malformed") from error
-    if not records or len(records) != count:
-        raise _corrupt("its record count does not match its header")
-    if batch[54:64] == _COPY_PRODUCER:
-        for record in records:
-            record.copy = True
-    return records
+    return decode_run(batch, 0)[0]
 
 
-def decode_readable_records(batch: bytes) -> list[Record]:
-    """Like `decode_batch`, but a record that the server cannot read either becomes one without a key."""
+def decode_readable_run(page: bytes, at: int) -> tuple[list[Record], int]:
+    """Like `decode_run`, but a record that the server cannot read either becomes one without a key."""
     try:
-        return decode_batch(batch)
+        return decode_run(page, at)
     except DamagedBatch as error:
-        is_intact = has_valid_header(batch) and batch[40:44] == pack(">I", zlib.crc32(batch[44:]))
+        header = BatchHeader.at(page, at)
+        batch = page[at : at + header.size]
+        is_intact = header.is_valid and batch[40:44] == pack(">I", zlib.crc32(batch[44:]))
         if error.code != Code.CORRUPT_BATCH or not is_intact:
             raise
     first, append_time, _, _, count, packing = unpack_from(">QQIIIH", batch, 24)
@@ -1147,7 +1281,7 @@ def decode_readable_records(batch: bytes) -> list[Record]:
     for index, data in enumerate(_split_records(batch[72:], packing, len(records))):
         with contextlib.suppress(struct.error):  # a malformed record affects only itself
             records[index] = decode_record(data, first + index, append_time)
-    return records
+    return records, at + header.size
 
 
 def _split_records(packed: bytes, packing: int, count: int) -> list[bytes]:
@@ -2099,6 +2233,9 @@ def untraced_fingerprint(record: Record, due: bytes | None) -> bytes:
 
 # ---- _core/producer.py
 
+_UNCONDITIONAL = pack(">BBIQQ", 0, 0, TIMEOUT_MS, NONE, 0)  # the fields of PRODUCE after the log's name
+
+
 class ProducerState:
     """The identity and sequence number of a producer. Only one operation may use it at a time."""
 
@@ -2147,11 +2284,11 @@ class ProducerState:
         return offset
 
     def _produce(self, records: list[bytes], may_register: bool) -> Operation[int]:
-        head = text(self.log) + pack(">BBIQQ", 0, 0, TIMEOUT_MS, NONE, 0) + self.same_log
+        head = text(self.log) + _UNCONDITIONAL + self.same_log
         batch = encode_batch(records, self.id, self.epoch, self.seq)
         request = Request(PRODUCE, head + batch, numbers("4Q4B"))
         try:
-            return int((yield from send(request))[0])
+            return int((yield request)[0])
         except Refused as error:
             # A log remembers only its latest producers. If this was the first attempt, nothing is stored.
             if error.code != Code.UNKNOWN_PRODUCER or request.was_in_doubt or not may_register:
@@ -2402,17 +2539,30 @@ class Protocol:
     def is_finished(self) -> bool:
         return self.is_draining and not self._open
 
+    @property
+    def is_idle(self) -> bool:
+        """True if the connection accepts requests, and has no open request and no incomplete frame."""
+        return not (self._open or self._input or self.is_draining)
+
     def is_receiving_slowly(self, now: float) -> bool:
         """True while a slow frame is arriving, unless the server has fallen silent."""
         return self._heard_at - self._frame_began_at >= SLOW_FRAME and now < self._heard_at + 2 * SILENCE
 
     def send(self, op: int, payload: bytes) -> int:
         """Returns the id of the request."""
+        request_id = self.new_id()
+        self.expect(op, request_id)
+        self._write(frame(op, request_id, payload))
+        return request_id
+
+    def new_id(self) -> int:
         self._last_id = self._last_id % 0xFFFFFFFF + 1
-        self._open[self._last_id] = op
-        self._sent_at = None
-        self._write(frame(op, self._last_id, payload))
         return self._last_id
+
+    def expect(self, op: int, request_id: int) -> None:
+        """Notes that a request has been sent."""
+        self._open[request_id] = op
+        self._sent_at = None
 
     def cancel(self, request_id: int) -> None:
         if request_id in self._open:
@@ -2432,7 +2582,7 @@ class Protocol:
             self.send(PING, bytes(4) + NO_EXT)
         return ping_at if self._pinged_at == math.inf else self._pinged_at + SILENCE
 
-    def receive(self, data: bytes, now: float) -> Iterator[tuple[int, bytes | Refused]]:
+    def receive(self, data: bytes | memoryview, now: float) -> Iterator[tuple[int, bytes | Refused]]:
         """Yields each complete response with its id. Raises Error or struct.error to end the connection."""
         self._heard_at, self._pinged_at = now, math.inf
         if not self._input:
@@ -2448,7 +2598,7 @@ class Protocol:
                 raise violation(f"a frame of {length} bytes")
             if len(self._input) < 4 + length:
                 return
-            payload = self._take(4 + length)[12:]
+            payload = self._take(4 + length, skip=12)
             if op == LIST_LOGS == self._open.get(request_id):
                 if flags & MORE:
                     self._partial.setdefault(request_id, bytearray()).extend(payload)
@@ -2467,8 +2617,9 @@ class Protocol:
                     raise reason
                 self.is_draining = True
 
-    def _take(self, size: int) -> bytes:
-        data = bytes(self._input[:size])
+    def _take(self, size: int, skip: int = 0) -> bytes:
+        with memoryview(self._input) as view:
+            data = view[skip:size].tobytes()
         del self._input[:size]
         self._frame_began_at = self._heard_at
         return data
@@ -2611,6 +2762,16 @@ class Receipt:
     replaced: bool = False  # `replace` has canceled a pending record
 
 
+def _receipt_at(offset: int) -> Receipt:
+    """Equals `Receipt(offset)`. The constructor of a frozen class would set each default separately."""
+    receipt = object.__new__(Receipt)
+    receipt.__dict__.update(_EMPTY_RECEIPT, offset=offset)
+    return receipt
+
+
+_EMPTY_RECEIPT = vars(Receipt())
+
+
 class Appender:
     """Appends to logs by name, and notices when a name has come to mean a different log."""
 
@@ -2630,17 +2791,20 @@ class Appender:
         idempotency_key: Text | None,
         replace: bool,
     ) -> Operation[Receipt]:
-        record = _record_of(value, key, headers)
-        encoded = encode(record)
+        encoded = encode_value(value, key, headers)
         once, due = encode_append_options(at, after, idempotency_key, replace)
         identity = self._identities.get(log) or self._identities.setdefault(log, _LogIdentity())
 
         def store(pin: bytes) -> Operation[tuple[Receipt, bytes]]:
             if due is None and once is None:
-                return (yield from self._append_plain(log, encoded))
+                pool = self._pools.get(log) or self._pools.setdefault(log, ProducerPool(log))
+                offset, pin = yield from pool.append(encoded)
+                return _receipt_at(self._known.issue(log, offset, pin)), pin
             pin = (yield from current_pin(log)) if pin == NO_EXT else pin
             target = KeyedAppend(self._known, log, pin, once, due)
-            fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
+            fingerprint = (
+                NO_EXT if once is None else untraced_fingerprint(decode_record(encoded[4:], -1), due)
+            )
             return (yield from target.store(encoded, fingerprint))
 
         receipt: Receipt
@@ -2648,11 +2812,6 @@ class Appender:
         if identity.update(pin):
             self._on_log_replaced(log)
         return receipt
-
-    def _append_plain(self, log: str, record: bytes) -> Operation[tuple[Receipt, bytes]]:
-        pool = self._pools.get(log) or self._pools.setdefault(log, ProducerPool(log))
-        offset, pin = yield from pool.append(record)
-        return Receipt(self._known.issue(log, offset, pin)), pin
 
 
 class _LogIdentity:
@@ -2684,14 +2843,10 @@ def _on_current_log[T](store: Callable[[bytes], Operation[T]], pin: bytes) -> Op
 
 
 def encode_value(value: Value, key: Text | None, headers: Headers) -> bytes:
-    return encode(_record_of(value, key, headers))
-
-
-def _record_of(value: Value, key: Text | None, headers: Headers) -> Record:
     if isinstance(value, (dict, list)):
         value = encode_json(value)
     data = None if value is None else to_bytes("a value that is not a dict or list", value)
-    return Record(data, None if key is None else to_bytes("key", key), headers=headers)
+    return encode_fields(data, None if key is None else to_bytes("key", key), headers)
 
 
 def encode_append_options(
@@ -2769,6 +2924,7 @@ class KeyedAppend:
 
 OnDamage = Callable[[DamagedBatch], object] | None
 _FROM_OFFSET_read, _FROM_EARLIEST, _FROM_END = range(3)
+_READ_AHEAD_PAGE_MIN = 64 << 10
 
 
 class FetchResponse(NamedTuple):
@@ -2802,6 +2958,30 @@ class ReadHistory:
         return NO_EXT if cluster == self._router.cluster else pin
 
 
+class ReadAhead:
+    """Requests a reader's next page early, so that the server reads it while the app processes this one."""
+
+    def __init__(self) -> None:
+        self._early: Request[FetchResponse] | None = None
+        self._has_page = False  # many readers stop within their first page
+
+    def fetch(self, log: str, request: Request[FetchResponse], wait: float) -> Operation[FetchResponse]:
+        """`wait` is that of the reader's next request. The operation must run in a session."""
+        early, self._early = self._early, None
+        if early is not None and early.payload == request.payload:
+            request.attempt = early.attempt
+        page = yield from send(request)
+        if self._has_page and len(page.batches) >= _READ_AHEAD_PAGE_MIN:
+            last = BatchHeader.last_in(page.batches)
+            # At the log's end, an early response would miss the records that are appended meanwhile.
+            if last.is_valid and last.next_offset < min(page.committed_end, U64_MAX):
+                self._early = _fetch(log, _FROM_OFFSET_read, last.next_offset, page.pin, wait, last.term)
+                self._early.is_read_ahead = True
+                yield self._early
+        self._has_page = True
+        return page
+
+
 class Cursor:
     """The progress of one `consume` call."""
 
@@ -2818,7 +2998,7 @@ class Cursor:
     ):
         self._history, self._log, self._offset = history, log, start
         self._follow, self._on_damage, self._position = follow, on_damage, position
-        self._has_response = False
+        self._has_response, self._read_ahead = False, ReadAhead()
         last_pin, last = history.last_batches.get(log, (NO_EXT, TermRange()))
         if position is not None:
             last_pin, last = pin, position._terms
@@ -2829,15 +3009,15 @@ class Cursor:
         if ranged("prev_term", prev_term, 0, 2**53 - 1) and start:
             self._term = prev_term
 
-    def next_page(self) -> Operation[Iterator[Record] | None]:
-        """Returns the next records, or None at the end. The caller must exhaust them before the next call."""
+    def next_page(self) -> Operation[Iterator[list[Record]] | None]:
+        """Returns runs of records, or None at the end. The caller must exhaust them before the next call."""
         origin = _FROM_EARLIEST if self._offset is None else _FROM_OFFSET_read
         # A long wait needs the log's identity and term, or a retry could miss a replacement or a rollback.
         wait = LONG_POLL if self._follow and self._has_response else 0
         request = _fetch(self._log, origin, self._offset or 0, self._pin, wait, self._term)
         request.patience = math.inf if self._follow else None
         try:
-            page = yield from send(request)
+            page = yield from self._read_ahead.fetch(self._log, request, LONG_POLL if self._follow else 0)
         except Refused as error:
             if error.code == Code.LOG_CHANGED:  # the app knows now, and may read at any offset
                 self._history.last_batches.pop(self._log, None)
@@ -2857,29 +3037,31 @@ class Cursor:
         else:
             self._position._terms = self._position._terms.followed_by(records)
 
-    def _decode(self, batches: bytes, start: int) -> Iterator[Record]:
+    def _decode(self, batches: bytes, start: int) -> Iterator[list[Record]]:
         at = 0
         while at < len(batches):
-            header = batches[at : at + BATCH_HEADER_SIZE]
-            first, _, _, size, count = unpack_from(">QQIII", header.ljust(BATCH_HEADER_SIZE), 24)
-            end = at + BATCH_HEADER_SIZE + size
-            if has_valid_header(header):
-                self._note(TermRange(first, first + count, term_of_batch(header)))
             try:
-                records = decode_batch(batches[at:end])
+                records, at = decode_run(batches, at)
             except DamagedBatch as cause:
-                error = DamagedBatch(cause.code, f"the batch of offset {start}: {cause}")
-                if has_valid_header(header) and first + count > start:
-                    error.next_offset = first + count
-                if self._on_damage is None or error.next_offset is None:
-                    raise error from cause
-                self._on_damage(error)
+                header = BatchHeader.at(batches, at)
+                self._report_damage(header, start, cause)
+                start, at = header.next_offset, at + header.size
             else:
-                for record in records[max(0, start - first) :]:
-                    record.term = self._term
-                    yield record
-            start, at = max(start, first + count), end
+                first = records[0].offset
+                self._note(TermRange(first, first + len(records), records[0].term))
+                yield records[start - first :] if start > first else records
+                start = max(start, first + len(records))
         self._offset = start
+
+    def _report_damage(self, header: BatchHeader, start: int, cause: DamagedBatch) -> None:
+        """Returns only if the reader may skip the batch."""
+        error = DamagedBatch(cause.code, f"the batch of offset {start}: {cause}")
+        if header.is_valid:
+            self._note(TermRange(header.first, header.next_offset, header.term))
+            error.next_offset = header.next_offset if header.next_offset > start else None
+        if self._on_damage is None or error.next_offset is None:
+            raise error from cause
+        self._on_damage(error)
 
 
 class PositionState:
@@ -2980,9 +3162,11 @@ def range_request(log: str, pin: bytes) -> Request[FetchResponse]:
     return request
 
 
-def follow_request(log: str, offset: int, pin: bytes, prev_term: int) -> Request[FetchResponse]:
+def follow_page(
+    read_ahead: ReadAhead, log: str, offset: int, pin: bytes, prev_term: int
+) -> Operation[FetchResponse]:
     """A read that waits at the log's end."""
-    return _fetch(log, _FROM_OFFSET_read, offset, pin, LONG_POLL, prev_term)
+    return read_ahead.fetch(log, _fetch(log, _FROM_OFFSET_read, offset, pin, LONG_POLL, prev_term), LONG_POLL)
 
 
 def _fetch(
@@ -3351,372 +3535,6 @@ class IgnoredArguments:
             logger.warning(message)
 
 
-# ---- _io/permits.py
-
-def _refuse(is_granted: asyncio.Future[bool]) -> None:
-    if not is_granted.done():
-        is_granted.set_result(False)
-
-
-class Permits:
-    """A semaphore that admits callers in order, and whose waits have a deadline.
-
-    An `asyncio.Semaphore` scans its waiters at each release, which is slow when many appends wait.
-    """
-
-    def __init__(self, count: int):
-        self._free = count
-        self._queue: deque[tuple[asyncio.Future[bool], int]] = deque()
-        self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
-
-    @property
-    def has_waiters(self) -> bool:
-        return self._waiting > 0
-
-    async def acquire(self, deadline: float, count: int = 1) -> None:
-        """Raises TimedOut if the permits are not free by `deadline`, which is a value of `time.monotonic`."""
-        if self._free >= count and self._waiting == 0:
-            self._free -= count
-            return
-        loop = asyncio.get_running_loop()
-        is_granted: asyncio.Future[bool] = loop.create_future()
-        timer = loop.call_later(deadline - time.monotonic(), _refuse, is_granted)
-        self._queue.append((is_granted, count))
-        self._waiting += 1
-        try:
-            if not await is_granted:
-                raise queue_timeout()
-        except asyncio.CancelledError:
-            if is_granted.done() and not is_granted.cancelled() and is_granted.result():
-                self._free += count
-            raise
-        finally:
-            timer.cancel()
-            self._waiting -= 1
-            self._grant()
-
-    def release(self, count: int = 1) -> None:
-        self._free += count
-        self._grant()
-
-    def _grant(self) -> None:
-        while self._queue:
-            is_granted, count = self._queue[0]
-            if not is_granted.done():
-                if self._free < count:
-                    return
-                is_granted.set_result(True)
-                self._free -= count
-            self._queue.popleft()
-
-
-# ---- _io/window.py
-
-APPEND_OPS = frozenset((PRODUCE, APPEND_ONCE, APPEND_IF, SCHEDULE))
-_WINDOW_MIN, _WINDOW_MAX = 2 << 20, 64 << 20
-_FAST_RESPONSE = 0.5  # seconds
-
-
-class AppendWindow:
-    """It grows while appends are waiting and responses are fast, and shrinks when responses are slow."""
-
-    def __init__(self) -> None:
-        self._size = _WINDOW_MIN
-        self._permits = Permits(_WINDOW_MIN)
-        self._sent: dict[int, tuple[int, float]] = {}  # the share and the time of each request
-
-    async def acquire(self, size: int, deadline: float) -> int:
-        """Returns the append's share, which the caller must pass to `hold` or `release`."""
-        share = min(size, _WINDOW_MIN)
-        await self._permits.acquire(deadline, share)
-        return share
-
-    def hold(self, request_id: int, share: int) -> None:
-        self._sent[request_id] = share, time.monotonic()
-
-    def release(self, share: int) -> None:
-        self._permits.release(share)
-
-    def note_response(self, request_id: int, now: float) -> None:
-        if request_id not in self._sent:
-            return
-        share, sent_at = self._sent.pop(request_id)
-        previous = self._size
-        if now - sent_at > _FAST_RESPONSE:
-            self._size = max(previous - share, _WINDOW_MIN)
-        elif self._permits.has_waiters:
-            self._size = min(previous + share, _WINDOW_MAX)
-        if not self._sent and not self._permits.has_waiters:
-            self._size = _WINDOW_MIN  # the link may be slower by the next burst
-        self.release(share + self._size - previous)
-
-    def release_all(self) -> None:
-        self.release(sum(share for share, _ in self._sent.values()))
-        self._sent.clear()
-
-
-# ---- _io/connection.py
-
-def _connection_ended() -> Unavailable:
-    return Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
-
-
-class Connection(asyncio.Protocol):
-    def __init__(self) -> None:
-        self.ended_at: float | None = None
-        self.failover: Failover | None = None  # set after the handshake
-        self.protocol = Protocol(self._write, time.monotonic())
-        self._loop = asyncio.get_running_loop()
-        self.preface: asyncio.Future[bytes | Error] = self._loop.create_future()
-        self._responses: dict[int, asyncio.Future[Any]] = {0: self.preface}
-        self._transport: asyncio.Transport | None = None
-        self._timer: asyncio.TimerHandle | None = None
-        self._output: list[bytes] = []
-        self._window = AppendWindow()
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)
-        self._write(PREFACE)
-
-    def data_received(self, data: bytes) -> None:
-        now = time.monotonic()
-        try:
-            for request_id, outcome in self.protocol.receive(data, now):
-                response = self._responses.pop(request_id, None)
-                self._window.note_response(request_id, now)
-                if response is not None and not response.done():
-                    response.set_result(outcome)
-                if isinstance(outcome, Refused):
-                    self._leave_if_broken(outcome)
-        except Error as error:
-            self.end(error)
-        except struct.error as error:
-            self.end(violation(error))
-        if self.protocol.is_finished:
-            self.end()
-
-    def _leave_if_broken(self, error: Refused) -> None:
-        """Sees every error response, also to a request that is not retried or whose caller has given up."""
-        failover, now = self.failover, time.monotonic()
-        if failover is None or self.protocol.is_draining:
-            return
-        if failover.suspects_node(error.code, now) and failover.try_move(now):
-            self.protocol.is_draining = True
-
-    def connection_lost(self, exc: Exception | None) -> None:
-        cause = exc or ConnectionError("it has closed the connection")
-        self.end(wrap(cause, Code.CONNECTION_LOST, "no response from the server", True))
-
-    def keep_alive(self) -> None:
-        if self.ended_at is not None:
-            return
-        now = time.monotonic()
-        try:
-            # A request that is sent meanwhile brings the next PING forward, so check at least every second.
-            self._timer = self._loop.call_later(min(self.protocol.keep_alive(now) - now, 1), self.keep_alive)
-        except TimeoutError as error:
-            self.connection_lost(error)
-
-    def drain(self) -> None:
-        """Stops taking requests, and closes the connection after its last response."""
-        self.protocol.is_draining = True
-        if self.protocol.is_finished:
-            self.end()
-
-    def end(self, reason: Error | None = None) -> None:
-        """Closes the connection. Requests without a response fail with an unknown outcome."""
-        if self.ended_at is not None:
-            return
-        self.protocol.is_draining, self.ended_at = True, time.monotonic()
-        reason = reason or _connection_ended()
-        reason.outcome_unknown = True
-        for response in self._responses.values():
-            if not response.done():
-                response.set_result(clone(reason))
-        self._responses.clear()
-        self._window.release_all()
-        if self._timer is not None:
-            self._timer.cancel()
-        if self._transport is not None:
-            self._flush()
-            self._transport.abort()
-
-    async def exchange[T](
-        self,
-        request: Request[T],
-        limit: float,
-        cancel: asyncio.Future[None] | None = None,
-        patience: float = 0,
-    ) -> T:
-        """Sends a request once. The connection ends if no response is arriving after `limit` seconds.
-
-        An append first waits for its turn, for the longer of `patience` and the request's own timeout.
-        """
-        if self.ended_at is not None:
-            raise _connection_ended()
-        payload = self.protocol.terms.payload_of(request)
-        if request.op in APPEND_OPS:
-            deadline = min(request.deadline, time.monotonic() + max(patience, request.timeout))
-            request_id = await self._send_append(request.op, payload, deadline)
-        else:
-            request_id = self.protocol.send(request.op, payload)
-        response = self._responses[request_id] = self._loop.create_future()
-        try:
-            await self._wait(request_id, response, limit, request.deadline, cancel)
-        finally:
-            outcome = response.result() if response.done() and not response.cancelled() else None
-            if request.wait and outcome is None:
-                self.protocol.cancel(request_id)
-        if outcome is None:
-            error = TimedOut(Code.TIMED_OUT, "no response from the server in time", True)
-            error.outcome_unknown = True
-            # The caller's own timeout says nothing about the connection, which other calls share.
-            if time.monotonic() < request.deadline - 0.01:
-                self.end(clone(error))
-            raise error
-        return self._parse(request, outcome)
-
-    async def _send_append(self, op: int, payload: bytes, deadline: float) -> int:
-        share = await self._window.acquire(len(payload), deadline)
-        if self.protocol.is_draining:
-            self._window.release(share)
-            raise _connection_ended()
-        request_id = self.protocol.send(op, payload)
-        self._window.hold(request_id, share)
-        return request_id
-
-    async def _wait(
-        self,
-        request_id: int,
-        response: asyncio.Future[bytes | Error | None],
-        limit: float,
-        deadline: float,
-        cancel: asyncio.Future[None] | None,
-    ) -> None:
-        limit = min(limit, deadline - time.monotonic())
-        if cancel is not None:
-            either: list[asyncio.Future[Any]] = [response, cancel]
-            await asyncio.wait(either, timeout=limit, return_when=asyncio.FIRST_COMPLETED)
-            if response.done():
-                return
-            limit = 0
-            if cancel.done():
-                self.protocol.cancel(request_id)  # the response may be on its way, so it is still awaited
-                limit = SILENCE
-        # `asyncio.wait` would cost a second future and another iteration of the event loop.
-        timer = self._loop.call_later(limit, self._expire, response, deadline, cancel)
-        try:
-            await response
-        finally:
-            timer.cancel()
-
-    def _expire(
-        self, response: asyncio.Future[Any], deadline: float, cancel: asyncio.Future[None] | None
-    ) -> None:
-        if response.done():
-            return
-        now, is_canceled = time.monotonic(), cancel is not None and cancel.done()
-        # On a slow link, the response is still arriving, or waits behind another one.
-        if now < deadline and not is_canceled and self.protocol.is_receiving_slowly(now):
-            self._loop.call_later(min(SILENCE, deadline - now), self._expire, response, deadline, cancel)
-        else:
-            response.set_result(None)
-
-    def _parse[T](self, request: Request[T], outcome: bytes | Error) -> T:
-        if isinstance(outcome, Error):
-            raise outcome
-        try:
-            return request.parse(Fields(outcome))
-        except struct.error as error:
-            reason = violation(f"in its response to op {request.op:02x}, {error}")
-            reason.outcome_unknown = True
-            self.end(reason)
-            raise reason from error
-
-    def _write(self, data: bytes) -> None:
-        """Queues a frame. Concurrent requests share one system call, and usually one sync on the server."""
-        self._output.append(data)
-        if len(self._output) == 1:
-            self._loop.call_soon(self._flush)
-
-    def _flush(self) -> None:
-        data = b"".join(self._output)
-        self._output.clear()
-        if data and self._transport is not None and not self._transport.is_closing():
-            self._transport.write(data)
-
-
-# ---- _io/process.py
-
-_STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
-_sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
-_previous_handlers: dict[int, Any] = {}
-_forking = threading.local()
-
-
-def close_in_children(sock: socket.socket) -> None:
-    """A child that held the socket would keep the connection and its leases alive after the parent died."""
-    _sockets.add(sock)
-
-
-def is_importing_main_module() -> bool:
-    """Returns True while a child of `multiprocessing` imports its parent's script."""
-    process = sys.modules.get("multiprocessing.process")
-    return process is not None and getattr(process.current_process(), "_inheriting", False)
-
-
-@contextlib.contextmanager
-def stop_on_signal(stop: Callable[[], object]) -> Iterator[None]:
-    """Calls `stop` at the first SIGTERM or SIGINT. Outside the main thread it does nothing."""
-    if threading.current_thread() is not threading.main_thread():
-        yield
-        return
-
-    def on_signal(*_: object) -> None:
-        _restore_handlers()
-        stop()
-
-    for number in _STOP_SIGNALS:
-        _previous_handlers.setdefault(number, signal.getsignal(number))
-        signal.signal(number, on_signal)
-    try:
-        yield
-    finally:
-        _restore_handlers()
-
-
-def _restore_handlers() -> None:
-    while _previous_handlers:
-        number, handler = _previous_handlers.popitem()
-        signal.signal(number, signal.SIG_DFL if handler is None else handler)
-
-
-def _block_signals() -> None:
-    """Without this, the child would lose a signal that arrives before it has restored its handlers."""
-    _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS) if _previous_handlers else None
-
-
-def _unblock_signals() -> None:
-    if getattr(_forking, "mask", None) is not None:
-        signal.pthread_sigmask(signal.SIG_SETMASK, _forking.mask)
-
-
-def _reset_child() -> None:
-    _restore_handlers()
-    _unblock_signals()
-    descriptors = [sock.fileno() for sock in _sockets if sock.fileno() >= 0]
-    if descriptors:
-        # The inherited socket objects close their descriptors later, so the numbers must stay in use.
-        with socket.socket(socket.AF_UNIX) as placeholder:
-            for descriptor in descriptors:
-                os.dup2(placeholder.fileno(), descriptor, inheritable=False)
-    _sockets.clear()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_block_signals, after_in_parent=_unblock_signals, after_in_child=_reset_child)
-
-
 # ---- _io/green.py
 
 _views: dict[object, _GreenletView] = {}  # by the greenlet that runs the loop
@@ -3725,6 +3543,11 @@ _traced_threads: set[int] = set()
 
 def has_green_threads() -> bool:
     return "greenlet" in sys.modules and not inspect.isbuiltin(_thread.get_ident)
+
+
+def has_plain_threads() -> bool:
+    """Returns False if gevent or eventlet may have replaced threads, sockets or `select`."""
+    return "gevent.monkey" not in sys.modules and not has_green_threads()
 
 
 def new_thread_queue() -> Any:
@@ -3958,6 +3781,733 @@ async def in_thread[T](function: Callable[[], T]) -> T:
     return await asyncio.wrap_future(future)
 
 
+# ---- _io/handoff.py
+
+class Handoff[T]:
+    """A value or an exception that one thread sets once, and for which any number of threads can wait."""
+
+    def __init__(self) -> None:
+        self.is_done = False
+        self._value: T | None = None
+        self._error: BaseException | None = None
+        self._gate = threading.Lock()
+        self._gate.acquire()
+
+    def finish(self, value: T | None = None, error: BaseException | None = None) -> None:
+        self._value, self._error, self.is_done = value, error, True
+        self._gate.release()
+
+    def wait(self, deadline: float = math.inf) -> bool:
+        """Returns False at the deadline. It waits in steps, because Ctrl-C cannot interrupt it on Windows."""
+        while not self.is_done and (left := deadline - time.monotonic()) > 0:
+            if self._gate.acquire(True, min(left, 1)):
+                self._gate.release()
+        return self.is_done
+
+    def result(self) -> T:
+        self.wait()
+        if self._error is not None:
+            raise self._error
+        return cast(T, self._value)
+
+
+class LoopCall[T](Handoff[T]):
+    """A coroutine that runs at most once, even if it is sent to several loops."""
+
+    def __init__(self, start: Callable[..., Coroutine[Any, Any, T]]):
+        super().__init__()
+        self._unclaimed = [start]  # `pop` is atomic
+        self._task: asyncio.Task[T] | None = None
+        self._is_canceled = False
+
+    @property
+    def has_begun(self) -> bool:
+        return not self._unclaimed
+
+    def begin(self, *arguments: object) -> None:
+        """Must be called on an event loop. It passes the arguments to `start`."""
+        try:
+            start = self._unclaimed.pop()
+        except IndexError:
+            return
+        self._task = asyncio.get_running_loop().create_task(start(*arguments))
+        self._task.add_done_callback(self._end)
+        if self._is_canceled:
+            self._task.cancel()
+
+    def withdraw(self) -> bool:
+        """Returns True if the call has not begun. It will then never begin."""
+        try:
+            self._unclaimed.pop()
+        except IndexError:
+            return False
+        return True
+
+    async def ended(self) -> None:
+        """Must be called on the loop that has begun the call."""
+        if self._task is not None:
+            await asyncio.wait([self._task])
+
+    def cancel(self) -> None:
+        self._is_canceled = True
+        if (task := self._task) is not None and not self.is_done:
+            call_on(task.get_loop(), task.cancel)
+
+    def _end(self, task: asyncio.Task[T]) -> None:
+        self._task = None
+        error = asyncio.CancelledError() if task.cancelled() else task.exception()
+        self.finish(task.result() if error is None else None, error)
+
+
+def run_on_loop[T](loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+    """Blocks until the loop of another thread has run the coroutine."""
+    if not can_wait_for_threads():
+        coroutine.close()
+        raise RuntimeError("this call needs the worker's thread, which cannot run during this finalizer")
+    call: LoopCall[T] = LoopCall(lambda: coroutine)
+    loop.call_soon_threadsafe(call.begin)
+    return call.result()
+
+
+# ---- _io/attempt.py
+
+class FirstAttempt(Handoff[None]):
+    """It is done when it has an outcome, or when the session has declined to send it."""
+
+    connection: Connection | None = None  # stays None unless the request may have been sent
+    request_id = 0
+    outcome: bytes | Error | None = None
+    is_abandoned = False  # the caller was interrupted, so a request that is still queued must not be sent
+
+    def __init__(self, request: Request[Any]):
+        super().__init__()
+        self.request = request
+
+    # With these two methods, a connection treats the attempt like a future.
+
+    def done(self) -> bool:
+        return self.is_done
+
+    def set_result(self, outcome: bytes | Error | None) -> None:
+        self.outcome = outcome
+        self.finish()
+
+
+# ---- _io/process.py
+
+_STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
+_sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+_previous_handlers: dict[int, Any] = {}
+_forking = threading.local()
+
+
+def close_in_children(sock: socket.socket) -> None:
+    """A child that held the socket would keep the connection and its leases alive after the parent died."""
+    _sockets.add(sock)
+
+
+def is_importing_main_module() -> bool:
+    """Returns True while a child of `multiprocessing` imports its parent's script."""
+    process = sys.modules.get("multiprocessing.process")
+    return process is not None and getattr(process.current_process(), "_inheriting", False)
+
+
+@contextlib.contextmanager
+def stop_on_signal(stop: Callable[[], object]) -> Iterator[None]:
+    """Calls `stop` at the first SIGTERM or SIGINT. Outside the main thread it does nothing."""
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+
+    def on_signal(*_: object) -> None:
+        _restore_handlers()
+        stop()
+
+    for number in _STOP_SIGNALS:
+        _previous_handlers.setdefault(number, signal.getsignal(number))
+        signal.signal(number, on_signal)
+    try:
+        yield
+    finally:
+        _restore_handlers()
+
+
+def _restore_handlers() -> None:
+    while _previous_handlers:
+        number, handler = _previous_handlers.popitem()
+        signal.signal(number, signal.SIG_DFL if handler is None else handler)
+
+
+def _block_signals() -> None:
+    """Without this, the child would lose a signal that arrives before it has restored its handlers."""
+    _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS) if _previous_handlers else None
+
+
+def _unblock_signals() -> None:
+    if getattr(_forking, "mask", None) is not None:
+        signal.pthread_sigmask(signal.SIG_SETMASK, _forking.mask)
+
+
+def _reset_child() -> None:
+    _restore_handlers()
+    _unblock_signals()
+    descriptors = [sock.fileno() for sock in _sockets if sock.fileno() >= 0]
+    if descriptors:
+        # The inherited socket objects close their descriptors later, so the numbers must stay in use.
+        with socket.socket(socket.AF_UNIX) as placeholder:
+            for descriptor in descriptors:
+                os.dup2(placeholder.fileno(), descriptor, inheritable=False)
+    _sockets.clear()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_block_signals, after_in_parent=_unblock_signals, after_in_child=_reset_child)
+
+
+# ---- _io/loan.py
+
+LOAN_READ_SIZE = 16 << 10
+_frame_header = Struct(">IBBHI").pack
+
+
+def _close_sockets(*sockets: socket.socket) -> None:
+    for sock in sockets:
+        sock.close()
+
+
+class Loan:
+    def __init__(self, connection: Connection, duplicate: Callable[[], socket.socket]):
+        """`duplicate` returns another descriptor for the socket, which the transport cannot close."""
+        with contextlib.ExitStack() as opened:
+            self.sock = opened.enter_context(duplicate())
+            alarm, trigger = map(opened.enter_context, socket.socketpair())
+            opened.pop_all()
+        # Closing the pair wakes a borrower that waits for a response.
+        self.close = weakref.finalize(self, _close_sockets, trigger, alarm, self.sock)
+        self.close.atexit = False
+        self._poll = select.poll()
+        for sock in (self.sock, alarm, trigger):
+            close_in_children(sock)
+        self._poll.register(self.sock, select.POLLIN)
+        self._poll.register(alarm, select.POLLIN)
+        self._connection, self._request_id = connection, connection.protocol.new_id()
+        self._holder: dict[None, object] = {}  # `setdefault` is atomic
+        self.recalled_at: float | None = None
+        # The connection continues from this state after a recall.
+        self.attempt: FirstAttempt | None = None  # the request that has no response yet
+        self.unsent = self.received = b""
+        self.is_intact = True  # False after an exception, such as KeyboardInterrupt, that may have lost bytes
+
+    def exchange(self, attempt: FirstAttempt, deadline: float) -> None:
+        """Runs in the borrower's thread. If nothing was sent, `attempt.connection` stays None."""
+        if self.attempt is None:
+            self._hold(self._send, attempt)
+        if attempt.connection is None:
+            return
+        if not self.unsent and self._poll.poll(max(0, deadline - time.monotonic()) * 1000):
+            self._hold(self._receive, attempt)
+        if not attempt.is_done:
+            self._connection.request_reclaim()
+
+    def recall(self) -> bool:
+        """Returns True if the connection has its socket back. Otherwise the holder will request a reclaim."""
+        self.recalled_at = self.recalled_at or time.monotonic()
+        return self._holder.setdefault(None, self) is self
+
+    def _hold(self, action: Callable[[FirstAttempt], None], attempt: FirstAttempt) -> None:
+        try:
+            if self._holder.setdefault(None, attempt) is attempt and self.is_intact and not self.recalled_at:
+                self.is_intact = False
+                action(attempt)
+                self.is_intact = True
+        except OSError as error:
+            if error.errno is None:  # it comes from a signal handler
+                raise
+        finally:
+            if self._holder.get(None) is attempt:
+                del self._holder[None]
+                if self.recalled_at or not self.is_intact:
+                    self._connection.request_reclaim()
+
+    def _send(self, attempt: FirstAttempt) -> None:
+        # If the server has closed the connection or sent GOAWAY, the request needs another connection.
+        if self.attempt is not None or self._poll.poll(0):
+            return
+        request, terms = attempt.request, self._connection.protocol.terms
+        try:
+            data = frame(request.op, self._request_id, terms.payload_of(request))
+        except Refused:
+            return
+        request.server_features = terms.features
+        self.attempt, attempt.connection, attempt.request_id = attempt, self._connection, self._request_id
+        try:
+            self.unsent = data[self.sock.send(data) :]
+        except BlockingIOError:
+            self.unsent = data
+
+    def _receive(self, attempt: FirstAttempt) -> None:
+        try:
+            data = self.sock.recv(LOAN_READ_SIZE)
+        except BlockingIOError:
+            return
+        if data.startswith(
+            _frame_header(max(len(data) - 4, 8), attempt.request.op, RESPONSE, 0, self._request_id)
+        ):
+            self.attempt = None
+            attempt.set_result(data[12:])
+        else:
+            self.received = data
+
+
+# ---- _io/permits.py
+
+def _refuse(is_granted: asyncio.Future[bool]) -> None:
+    if not is_granted.done():
+        is_granted.set_result(False)
+
+
+class Permits:
+    """A semaphore that admits callers in order, and whose waits have a deadline.
+
+    An `asyncio.Semaphore` scans its waiters at each release, which is slow when many appends wait.
+    """
+
+    def __init__(self, count: int):
+        self._free = count
+        self._queue: deque[tuple[asyncio.Future[bool], int]] = deque()
+        self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
+
+    @property
+    def has_waiters(self) -> bool:
+        return self._waiting > 0
+
+    def try_acquire(self, count: int = 1) -> bool:
+        if self._free < count or self._waiting > 0:
+            return False
+        self._free -= count
+        return True
+
+    async def acquire(self, deadline: float, count: int = 1) -> None:
+        """Raises TimedOut if the permits are not free by `deadline`, which is a value of `time.monotonic`."""
+        if self.try_acquire(count):
+            return
+        loop = asyncio.get_running_loop()
+        is_granted: asyncio.Future[bool] = loop.create_future()
+        timer = loop.call_later(deadline - time.monotonic(), _refuse, is_granted)
+        self._queue.append((is_granted, count))
+        self._waiting += 1
+        try:
+            if not await is_granted:
+                raise queue_timeout()
+        except asyncio.CancelledError:
+            if is_granted.done() and not is_granted.cancelled() and is_granted.result():
+                self._free += count
+            raise
+        finally:
+            timer.cancel()
+            self._waiting -= 1
+            self._grant()
+
+    def release(self, count: int = 1) -> None:
+        self._free += count
+        self._grant()
+
+    def _grant(self) -> None:
+        while self._queue:
+            is_granted, count = self._queue[0]
+            if not is_granted.done():
+                if self._free < count:
+                    return
+                is_granted.set_result(True)
+                self._free -= count
+            self._queue.popleft()
+
+
+# ---- _io/window.py
+
+APPEND_OPS = frozenset((PRODUCE, APPEND_ONCE, APPEND_IF, SCHEDULE))
+_WINDOW_MIN, _WINDOW_MAX = 2 << 20, 64 << 20
+_FAST_RESPONSE = 0.5  # seconds
+
+
+class AppendWindow:
+    """It grows while appends are waiting and responses are fast, and shrinks when responses are slow."""
+
+    def __init__(self) -> None:
+        self._size = _WINDOW_MIN
+        self._permits = Permits(_WINDOW_MIN)
+        self._sent: dict[int, tuple[int, float]] = {}  # the share and the time of each request
+
+    @property
+    def has_waiters(self) -> bool:
+        return self._permits.has_waiters
+
+    def try_acquire(self, size: int) -> int | None:
+        """Like `acquire`, but returns None instead of waiting."""
+        share = min(size, _WINDOW_MIN)
+        return share if self._permits.try_acquire(share) else None
+
+    async def acquire(self, size: int, deadline: float) -> int:
+        """Returns the append's share, which the caller must pass to `hold` or `release`."""
+        share = min(size, _WINDOW_MIN)
+        await self._permits.acquire(deadline, share)
+        return share
+
+    def hold(self, request_id: int, share: int) -> None:
+        self._sent[request_id] = share, time.monotonic()
+
+    def release(self, share: int) -> None:
+        self._permits.release(share)
+
+    def note_response(self, request_id: int, now: float) -> None:
+        if request_id not in self._sent:
+            return
+        share, sent_at = self._sent.pop(request_id)
+        previous = self._size
+        if now - sent_at > _FAST_RESPONSE:
+            self._size = max(previous - share, _WINDOW_MIN)
+        elif self._permits.has_waiters:
+            self._size = min(previous + share, _WINDOW_MAX)
+        if not self._sent and not self._permits.has_waiters:
+            self._size = _WINDOW_MIN  # the link may be slower by the next burst
+        self.release(share + self._size - previous)
+
+    def release_all(self) -> None:
+        self.release(sum(share for share, _ in self._sent.values()))
+        self._sent.clear()
+
+
+# ---- _io/connection.py
+
+_READ_SIZE = 256 << 10
+_LONE_CALLS_BEFORE_LOAN = 8  # concurrent callers stay on the event loop, where they share system calls
+_RECALL_WAIT = 0.1  # seconds; a borrower that takes longer is probably running a signal handler
+
+
+def _connection_ended() -> Unavailable:
+    return Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
+
+
+class Connection(asyncio.BufferedProtocol):
+    def __init__(self) -> None:
+        self.ended_at: float | None = None
+        self.failover: Failover | None = None  # set after the handshake
+        self.protocol = Protocol(self._write, time.monotonic())
+        self._loop = asyncio.get_running_loop()
+        self.preface: asyncio.Future[bytes | Error] = self._loop.create_future()
+        self._responses: dict[int, asyncio.Future[Any] | FirstAttempt] = {0: self.preface}
+        self._transport: asyncio.Transport | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        self._output: list[bytes] = []
+        self._window = AppendWindow()
+        # A plain `asyncio.Protocol` would allocate a buffer of this size for every read.
+        self._buffer = memoryview(bytearray(_READ_SIZE))
+        self._end_reason: Error | None = None
+        self.loan: Loan | None = None  # nothing may be sent until `reclaim` has ended it
+        self._loan_ended: asyncio.Future[None] | None = None
+        self._lone_calls = 0  # consecutive blocking calls that found the connection idle
+        self._may_lend = False
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        is_plaintext = transport.get_extra_info("sslcontext") is None
+        self._may_lend = is_plaintext and hasattr(select, "poll") and has_plain_threads()
+        self._write(PREFACE)
+
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self._receive(self._buffer[:nbytes], may_lend=self._may_lend and nbytes < LOAN_READ_SIZE)
+
+    def _receive(self, data: bytes | memoryview, may_lend: bool = False) -> None:
+        now = time.monotonic()
+        attempts: list[tuple[FirstAttempt, bytes | Refused]] = []
+        try:
+            for request_id, outcome in self.protocol.receive(data, now):
+                response = self._responses.pop(request_id, None)
+                self._window.note_response(request_id, now)
+                if isinstance(response, FirstAttempt):
+                    attempts.append((response, outcome))
+                elif response is not None and not response.done():
+                    response.set_result(outcome)
+                if isinstance(outcome, Refused):
+                    self._leave_if_broken(outcome)
+            if may_lend and self._lone_calls >= _LONE_CALLS_BEFORE_LOAN:
+                self._lend()  # before the caller resumes, so that its next call finds the loan
+        except Error as error:
+            self.end(error)
+        except struct.error as error:
+            self.end(violation(error))
+        finally:
+            for attempt, outcome in attempts:
+                attempt.set_result(outcome)
+        if self.protocol.is_finished:
+            self.end()
+
+    def _leave_if_broken(self, error: Refused) -> None:
+        """Sees every error response, also to a request that is not retried or whose caller has given up."""
+        failover, now = self.failover, time.monotonic()
+        if failover is None or self.protocol.is_draining:
+            return
+        if failover.suspects_node(error.code, now) and failover.try_move(now):
+            self.protocol.is_draining = True
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        cause = exc or ConnectionError("it has closed the connection")
+        self.end(wrap(cause, Code.CONNECTION_LOST, "no response from the server", True))
+
+    def keep_alive(self) -> None:
+        now = time.monotonic()
+        if not self._try_reclaim() and self.loan is not None:
+            self._timer = self._loop.call_later(1, self.keep_alive)
+            if now > (self.loan.recalled_at or now) + SILENCE:
+                self.end()
+            return
+        if self.ended_at is not None:
+            return
+        try:
+            # A request that is sent meanwhile brings the next PING forward, so check at least every second.
+            self._timer = self._loop.call_later(min(self.protocol.keep_alive(now) - now, 1), self.keep_alive)
+        except TimeoutError as error:
+            self.connection_lost(error)
+
+    def drain(self) -> None:
+        """Stops taking requests, and closes the connection after its last response."""
+        self.protocol.is_draining = True
+        if self.protocol.is_finished:
+            self.end()
+
+    def end(self, reason: Error | None = None) -> None:
+        """Closes the connection. Requests without a response fail with an unknown outcome."""
+        if self.ended_at is not None:
+            return
+        self.protocol.is_draining, self.ended_at = True, time.monotonic()
+        self._end_reason = reason = reason or _connection_ended()
+        reason.outcome_unknown = True
+        if (loan := self._take_loan()) is not None:
+            loan.close()
+        elif self.loan is not None:  # its descriptor stays open until the holder has dropped the loan
+            with contextlib.suppress(OSError):
+                self.loan.sock.shutdown(socket.SHUT_RDWR)
+            self.loan = None
+        for response in self._responses.values():
+            if not response.done():
+                response.set_result(clone(reason))
+        self._responses.clear()
+        self._window.release_all()
+        if self._timer is not None:
+            self._timer.cancel()
+        if self._transport is not None:
+            self.flush()
+            self._transport.abort()
+
+    def start(self, attempt: FirstAttempt) -> bool:
+        """Queues the request, unless that would need a wait or raise an error. Call `flush` afterwards."""
+        request = attempt.request
+        if not self._try_reclaim() or self.protocol.is_draining:
+            return False
+        is_lone = self.protocol.is_idle and not request.is_read_ahead
+        self._lone_calls = self._lone_calls + 1 if is_lone else 0
+        try:
+            payload = self.protocol.terms.payload_of(request)
+        except Refused:
+            return False
+        share = self._window.try_acquire(len(payload)) if request.op in APPEND_OPS else 0
+        if share is None:
+            return False
+        request.server_features = self.protocol.terms.features
+        attempt.connection, attempt.request_id = self, self.protocol.send(request.op, payload)
+        self._responses[attempt.request_id] = attempt
+        if share:
+            self._window.hold(attempt.request_id, share)
+        return True
+
+    async def resume[T](self, request: Request[T], attempt: FirstAttempt, limit: float) -> T:
+        """Like `exchange`, for a request that `start` or a borrower has sent."""
+        if not await self.reclaim():
+            self.end()
+        if attempt.outcome is not None:
+            return self._parse(request, attempt.outcome)
+        if self._end_reason is not None:
+            raise clone(self._end_reason)
+        return await self._response_to(request, attempt.request_id, limit, None)
+
+    async def exchange[T](
+        self,
+        request: Request[T],
+        limit: float,
+        cancel: asyncio.Future[None] | None = None,
+        patience: float = 0,
+    ) -> T:
+        """Sends a request once. The connection ends if no response is arriving after `limit` seconds.
+
+        An append first waits for its turn, for the longer of `patience` and the request's own timeout.
+        """
+        if self.ended_at is not None:
+            raise _connection_ended()
+        self._lone_calls = 0
+        self._may_lend &= request.op != CLAIM  # an interrupted borrower would end the connection's leases
+        payload = self.protocol.terms.payload_of(request)
+        if request.op in APPEND_OPS:
+            deadline = min(request.deadline, time.monotonic() + max(patience, request.timeout))
+            request_id = await self._send_append(request.op, payload, deadline)
+        else:
+            request_id = self.protocol.send(request.op, payload)
+        return await self._response_to(request, request_id, limit, cancel)
+
+    async def _response_to[T](
+        self, request: Request[T], request_id: int, limit: float, cancel: asyncio.Future[None] | None
+    ) -> T:
+        response = self._responses[request_id] = self._loop.create_future()
+        try:
+            await self._wait(request_id, response, limit, request.deadline, cancel)
+        finally:
+            outcome = response.result() if response.done() and not response.cancelled() else None
+            if request.wait and outcome is None:
+                self.protocol.cancel(request_id)
+        if outcome is None:
+            error = TimedOut(Code.TIMED_OUT, "no response from the server in time", True)
+            error.outcome_unknown = True
+            # The caller's own timeout says nothing about the connection, which other calls share.
+            if time.monotonic() < request.deadline - 0.01:
+                self.end(clone(error))
+            raise error
+        return self._parse(request, outcome)
+
+    async def _send_append(self, op: int, payload: bytes, deadline: float) -> int:
+        share = await self._window.acquire(len(payload), deadline)
+        if self.protocol.is_draining:
+            self._window.release(share)
+            raise _connection_ended()
+        request_id = self.protocol.send(op, payload)
+        self._window.hold(request_id, share)
+        return request_id
+
+    async def _wait(
+        self,
+        request_id: int,
+        response: asyncio.Future[bytes | Error | None],
+        limit: float,
+        deadline: float,
+        cancel: asyncio.Future[None] | None,
+    ) -> None:
+        limit = min(limit, deadline - time.monotonic())
+        if cancel is not None:
+            either: list[asyncio.Future[Any]] = [response, cancel]
+            await asyncio.wait(either, timeout=limit, return_when=asyncio.FIRST_COMPLETED)
+            if response.done():
+                return
+            limit = 0
+            if cancel.done():
+                self.protocol.cancel(request_id)  # the response may be on its way, so it is still awaited
+                limit = SILENCE
+        # `asyncio.wait` would cost a second future and another iteration of the event loop.
+        timer = self._loop.call_later(limit, self._expire, response, deadline, cancel)
+        try:
+            await response
+        finally:
+            timer.cancel()
+
+    def _expire(
+        self, response: asyncio.Future[Any], deadline: float, cancel: asyncio.Future[None] | None
+    ) -> None:
+        if response.done():
+            return
+        now, is_canceled = time.monotonic(), cancel is not None and cancel.done()
+        # On a slow link, the response is still arriving, or waits behind another one.
+        if now < deadline and not is_canceled and self.protocol.is_receiving_slowly(now):
+            self._loop.call_later(min(SILENCE, deadline - now), self._expire, response, deadline, cancel)
+        else:
+            response.set_result(None)
+
+    def _parse[T](self, request: Request[T], outcome: bytes | Error) -> T:
+        if isinstance(outcome, Error):
+            raise outcome
+        try:
+            return request.parse(Fields(outcome))
+        except struct.error as error:
+            reason = violation(f"in its response to op {request.op:02x}, {error}")
+            reason.outcome_unknown = True
+            self.end(reason)
+            raise reason from error
+
+    def _write(self, data: bytes) -> None:
+        """Queues a frame. Concurrent requests share one system call, and usually one sync on the server."""
+        self._output.append(data)
+        if len(self._output) == 1:
+            self._loop.call_soon(self.flush)
+
+    def flush(self) -> None:
+        data = b"".join(self._output)
+        self._output.clear()
+        if data and self._transport is not None and not self._transport.is_closing():
+            self._transport.write(data)
+
+    def _lend(self) -> None:
+        transport = cast(asyncio.Transport, self._transport)
+        has_output = self._output or transport.get_write_buffer_size() or self._window.has_waiters
+        if self.protocol.is_idle and not has_output:
+            with contextlib.suppress(OSError):  # the process may be out of descriptors
+                loan = Loan(self, transport.get_extra_info("socket").dup)
+                transport.pause_reading()
+                self.loan = loan
+
+    def request_reclaim(self) -> None:
+        """Any thread may call this method."""
+        call_on(self._loop, self._try_reclaim)
+
+    async def reclaim(self) -> bool:
+        """Ends the loan. If its holder does not return the socket in time, the connection starts to drain."""
+        self._lone_calls = 0
+        if not self._try_reclaim():
+            self._loan_ended = self._loan_ended or self._loop.create_future()
+            await asyncio.wait([self._loan_ended], timeout=_RECALL_WAIT)
+        self.protocol.is_draining |= self.loan is not None
+        return self.loan is None
+
+    def _try_reclaim(self) -> bool:
+        if (loan := self._take_loan()) is None:
+            return self.loan is None
+        try:
+            if not loan.is_intact:
+                raise ConnectionError("a call has failed while it was using the connection")
+            cast(asyncio.Transport, self._transport).resume_reading()
+            if loan.unsent:
+                self._write(loan.unsent)
+            if loan.received:
+                self._receive(loan.received)
+            # Nobody has watched the socket. A request must not be sent if the server has closed it meanwhile.
+            while self.ended_at is None and (data := loan.sock.recv(LOAN_READ_SIZE)):
+                self._receive(data)
+            self.connection_lost(None)
+        except BlockingIOError:
+            if self.protocol.is_finished:
+                self.end()
+        except OSError as error:
+            self.connection_lost(error)
+        finally:
+            loan.close()
+        return True
+
+    def _take_loan(self) -> Loan | None:
+        """Ends the loan unless a borrower holds it, and adopts the request that it has in flight."""
+        loan = self.loan
+        if loan is None or not loan.recall():
+            return None
+        self.loan = None
+        if self._loan_ended is not None:
+            self._loan_ended.set_result(None)
+            self._loan_ended = None
+        if (attempt := loan.attempt) is not None:
+            request = attempt.request
+            self.protocol.expect(request.op, attempt.request_id)
+            self._responses[attempt.request_id] = attempt
+            if request.op in APPEND_OPS and (share := self._window.try_acquire(len(request.payload))):
+                self._window.hold(attempt.request_id, share)
+        return loan
+
+
 # ---- _io/tls.py
 
 _FILE_VARIABLES = ("DIR", "CA", "CERT", "KEY")
@@ -4180,86 +4730,6 @@ async def _connect_socket(family: int, target: Any, timeout: float) -> socket.so
     return sock
 
 
-# ---- _io/handoff.py
-
-class Handoff[T]:
-    """A value or an exception that one thread sets once, and for which any number of threads can wait."""
-
-    def __init__(self) -> None:
-        self.is_done = False
-        self._value: T | None = None
-        self._error: BaseException | None = None
-        self._gate = threading.Lock()
-        self._gate.acquire()
-
-    def finish(self, value: T | None = None, error: BaseException | None = None) -> None:
-        self._value, self._error, self.is_done = value, error, True
-        self._gate.release()
-
-    def wait(self, deadline: float = math.inf) -> bool:
-        """Returns False at the deadline. It waits in steps, because Ctrl-C cannot interrupt it on Windows."""
-        while not self.is_done and (left := deadline - time.monotonic()) > 0:
-            if self._gate.acquire(timeout=min(left, 1)):
-                self._gate.release()
-        return self.is_done
-
-    def result(self) -> T:
-        self.wait()
-        if self._error is not None:
-            raise self._error
-        return cast(T, self._value)
-
-
-class LoopCall[T](Handoff[T]):
-    """A coroutine that runs at most once, even if it is sent to several loops."""
-
-    def __init__(self, start: Callable[..., Coroutine[Any, Any, T]]):
-        super().__init__()
-        self._unclaimed = [start]  # `pop` is atomic
-        self._task: asyncio.Task[T] | None = None
-        self._is_canceled = False
-
-    @property
-    def has_begun(self) -> bool:
-        return not self._unclaimed
-
-    def begin(self, *arguments: object) -> None:
-        """Must be called on an event loop. It passes the arguments to `start`."""
-        try:
-            start = self._unclaimed.pop()
-        except IndexError:
-            return
-        self._task = asyncio.get_running_loop().create_task(start(*arguments))
-        self._task.add_done_callback(self._end)
-        if self._is_canceled:
-            self._task.cancel()
-
-    async def ended(self) -> None:
-        """Must be called on the loop that has begun the call."""
-        if self._task is not None:
-            await asyncio.wait([self._task])
-
-    def cancel(self) -> None:
-        self._is_canceled = True
-        if (task := self._task) is not None and not self.is_done:
-            call_on(task.get_loop(), task.cancel)
-
-    def _end(self, task: asyncio.Task[T]) -> None:
-        self._task = None
-        error = asyncio.CancelledError() if task.cancelled() else task.exception()
-        self.finish(task.result() if error is None else None, error)
-
-
-def run_on_loop[T](loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
-    """Blocks until the loop of another thread has run the coroutine."""
-    if not can_wait_for_threads():
-        coroutine.close()
-        raise RuntimeError("this call needs the worker's thread, which cannot run during this finalizer")
-    call: LoopCall[T] = LoopCall(lambda: coroutine)
-    loop.call_soon_threadsafe(call.begin)
-    return call.result()
-
-
 # ---- _io/waits.py
 
 _LONG_POLLS_MAX = 128  # leaves the other half for claims and reads
@@ -4419,8 +4889,37 @@ class Session:
             self._waits = JobWaits(self.call)
         return self._waits
 
-    async def call[T](self, request: Request[T]) -> T:
-        return (await self.call_linked(request))[0]
+    @property
+    def loan(self) -> Loan | None:
+        """The current connection's socket, if a caller may borrow it. Any thread may read this property."""
+        connections = self._connections
+        return connections[-1].loan if connections else None
+
+    def start(self, attempt: FirstAttempt) -> None:
+        """Queues a first attempt if the current connection can accept it at once. Call `flush` afterwards."""
+        if attempt.is_abandoned or not (self._connections and self._connections[-1].start(attempt)):
+            attempt.set_result(None)
+
+    def flush(self) -> None:
+        if self._connections:
+            self._connections[-1].flush()
+
+    async def call[T](self, request: Request[T], attempt: FirstAttempt | None = None) -> T:
+        """`attempt` is the request's first attempt, if `start` or a borrower has made one in this session."""
+        if request.is_read_ahead:
+            request.attempt = FirstAttempt(request)
+            self.start(request.attempt)
+            self.flush()  # the loop may not run again until the app has processed its page
+            return cast(T, None)
+        early: FirstAttempt | None = request.attempt
+        # An early read that has failed is ignored, because its error may be outdated.
+        if (
+            early is not None
+            and early.connection in self._connections
+            and not isinstance(early.outcome, Error)
+        ):
+            attempt = early
+        return (await self.call_linked(request, None, attempt))[0]
 
     async def run[T](self, operation: Operation[T], deadline: float = math.inf) -> T:
         try:
@@ -4437,7 +4936,10 @@ class Session:
             return cast(T, finished.value)
 
     async def call_linked[T](
-        self, request: Request[T], cancel: asyncio.Future[None] | None = None
+        self,
+        request: Request[T],
+        cancel: asyncio.Future[None] | None = None,
+        attempt: FirstAttempt | None = None,
     ) -> tuple[T, Connection]:
         """Returns the response and the connection that carried it. `cancel` ends a long poll and retries."""
         closings, policy = self._closings, RetryPolicy(self.router, request, time.monotonic())
@@ -4447,6 +4949,13 @@ class Session:
         while True:
             connection = None
             try:
+                if attempt is not None and attempt.connection is not None:
+                    first, connection, attempt = attempt, attempt.connection, None
+                    cluster, limit = (
+                        connection.protocol.terms.cluster,
+                        policy.response_timeout(time.monotonic()),
+                    )
+                    return await connection.resume(request, first, limit), connection
                 if self._closings != closings:
                     raise client_closed()
                 connection = await self.connection(request.deadline)
@@ -4483,6 +4992,11 @@ class Session:
             await asyncio.sleep(0.1)
 
     async def connection(self, deadline: float = math.inf) -> Connection:
+        if self.loan is not None and not self._connections[-1].protocol.is_draining:
+            closings = self._closings
+            await self._connections[-1].reclaim()
+            if self._closings != closings:
+                raise client_closed()
         if self._connections and not self._connections[-1].protocol.is_draining:
             return self._connections[-1]
         # All callers share one dial, which continues if one of them times out or is canceled.
@@ -4533,6 +5047,7 @@ async def sleep_unless(event: asyncio.Future[Any] | None, seconds: float) -> boo
 # ---- _io/background.py
 
 _CLOSE_WAIT = 5.0  # seconds; the I/O thread also closes its connection if nobody waits for that
+_PROMPT = 0.1  # seconds that a caller waits before it stops relying on a shortcut
 
 
 class _SessionThread:
@@ -4540,23 +5055,73 @@ class _SessionThread:
         self.is_stopped = False
         self._pid, self._accepts_calls = os.getpid(), True
         self._thread = LoopThread(IO_THREAD, asyncio.SelectorEventLoop)
-        self._session = Session(dialer)
+        self.session = Session(dialer)
+        self._inbox: deque[LoopCall[Any] | FirstAttempt] = deque()
+        self._is_waking = False  # a caller is waking the loop, which will then empty the inbox
         self.stop = weakref.finalize(owner, self._stop)
         self.stop.atexit = False
 
-    def send(self, call: LoopCall[Any]) -> None:
-        """The call is certain to begin only if `is_stopped` is still false afterwards."""
-        call_on(self._thread.loop, self._begin, call)
+    def send(self, call: LoopCall[Any] | FirstAttempt, *, shares_wakeup: bool = False) -> None:
+        """The call is certain to begin only if `is_stopped` is still false afterwards.
 
-    def _begin(self, call: LoopCall[Any]) -> None:
-        if self._accepts_calls:
-            call.begin(self._session)
+        With `shares_wakeup`, a burst of callers makes one system call. The caller that should make it can be
+        interrupted, so each of them must send again, without sharing, if it is still waiting after `_PROMPT`.
+        """
+        self._inbox.append(call)
+        if not (shares_wakeup and self._is_waking):
+            self._is_waking = True
+            call_on(self._thread.loop, self._empty_inbox)
+
+    def call[T](self, request: Request[T]) -> T:
+        """Makes the first attempt without a coroutine. The session handles every error and every delay."""
+        attempt, deadline = FirstAttempt(request), min(request.deadline, time.monotonic() + _PROMPT)
+        try:
+            if (loan := self.session.loan) is not None:
+                loan.exchange(attempt, deadline)
+            if attempt.connection is None:
+                self.send(attempt, shares_wakeup=True)
+            if attempt.wait(deadline) and isinstance(attempt.outcome, bytes):
+                with contextlib.suppress(struct.error):  # the session reports a malformed response
+                    return request.parse(Fields(attempt.outcome))
+            return self._continue(request, attempt)
+        finally:
+            attempt.is_abandoned = True
+
+    def _continue[T](self, request: Request[T], attempt: FirstAttempt) -> T:
+        """Only this thread's session can continue the attempt."""
+        call: LoopCall[T] = LoopCall(lambda session: session.call(request, attempt))
+        try:
+            self.send(call)
+            if self.is_stopped and call.withdraw():
+                error = client_closed()
+                error.outcome_unknown = attempt.connection is not None or not attempt.is_done
+                raise error
+            return call.result()
+        finally:
+            call.cancel()  # stops the retries after a KeyboardInterrupt
+
+    def _empty_inbox(self) -> None:
+        self._is_waking = False
+        while self._inbox:
+            call = self._inbox.popleft()
+            if isinstance(call, LoopCall):
+                if self._accepts_calls:
+                    call.begin(self.session)
+            elif self._accepts_calls:
+                self.session.start(call)
+            else:
+                call.set_result(None)
+        self.session.flush()
+
+    def _refuse_calls(self) -> None:
+        self._empty_inbox()
+        self._accepts_calls = False
 
     def _stop(self) -> None:
         self.is_stopped = True
         if self._pid == os.getpid():
-            call_on(self._thread.loop, setattr, self, "_accepts_calls", False)
-            self._thread.stop(self._session.close)
+            call_on(self._thread.loop, self._refuse_calls)
+            self._thread.stop(self.session.close)
 
 
 class Background:
@@ -4567,18 +5132,26 @@ class Background:
         self._slot: dict[None, _SessionThread] = {}  # `setdefault` and `pop` are atomic
         self._starting = threading.RLock()
 
-    def submit(self, call: LoopCall[Any]) -> None:
+    @property
+    def session(self) -> Session | None:
+        """The session of the running I/O thread. Only that thread may call its methods."""
+        thread = self._slot.get(None)
+        return None if thread is None else thread.session
+
+    def submit(self, call: LoopCall[Any], *, shares_wakeup: bool = False) -> None:
         """Makes the I/O thread begin the call with its session. It is safe to submit a call again."""
         while not call.has_begun:
             thread = self._slot.get(None) or self._start()
-            thread.send(call)
+            thread.send(call, shares_wakeup=shares_wakeup)
             if not thread.is_stopped:
                 return
 
     def complete(self, call: LoopCall[Any], deadline: float = float("inf")) -> bool:
         """Returns False if the call has not ended by the deadline, or cannot end while this thread waits."""
         if can_wait_for_threads():
-            self.submit(call)
+            self.submit(call, shares_wakeup=True)
+            if not call.wait(min(deadline, time.monotonic() + _PROMPT)):
+                self.submit(call)
             return call.wait(deadline)
         if not call.has_begun:
             self._run_here(call)
@@ -4590,6 +5163,14 @@ class Background:
         finally:
             call.cancel()  # stops the retries after a KeyboardInterrupt
         return call.result()
+
+    def call[T](self, request: Request[T]) -> T:
+        thread = self._slot.get(None)
+        is_plain = not (request.wait or request.delay)
+        if thread is not None and is_plain and can_wait_for_threads():
+            return thread.call(request)
+        call: LoopCall[T] = LoopCall(lambda session: session.call(request))
+        return self.run(call)
 
     def close(self) -> None:
         thread = self._slot.pop(None, None)
@@ -4821,8 +5402,15 @@ def consume(
 
 
 def _read(client: Client, cursor: Cursor, timeout: Duration | None) -> Iterator[Record]:
-    while (records := client._run(cursor.next_page(), timeout)) is not None:
-        yield from records
+    def next_page(session: Session) -> Coroutine[Any, Any, Iterator[list[Record]] | None]:
+        return session.run(cursor.next_page(), deadline)
+
+    while True:
+        deadline = deadline_after(timeout)
+        if (runs := client._wait(next_page)) is None:
+            return
+        for records in runs:
+            yield from records
 
 
 # ---- _core/table.py
@@ -4841,7 +5429,7 @@ class TableReset:
     type: Literal["reset"] = "reset"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, init=False)
 class TableRecord:
     """The app must set a key to a value, or delete the key if the value is None."""
 
@@ -4850,6 +5438,18 @@ class TableRecord:
     record: Record  # it may be a copy, which repeats the key's current value
     checkpoint: str  # valid once the record is applied
     type: Literal["record"] = "record"
+
+    def __init__(
+        self,
+        key: bytes,
+        value: bytes | None,
+        record: Record,
+        checkpoint: str,
+        type: Literal["record"] = "record",
+    ):
+        fields = self.__dict__  # the generated constructor of a frozen class is three times slower
+        fields["key"], fields["value"], fields["record"] = key, value, record
+        fields["checkpoint"], fields["type"] = checkpoint, type
 
 
 @dataclass(frozen=True)
@@ -4884,7 +5484,12 @@ class TableState:
         self._router, self._log, self._wait_for_load = router, log, wait_for_load
         # The term is that of the record before the offset, or 0 if it is unknown.
         self._pin, self._offset, self._term = _parse_checkpoint(checkpoint)
-        self._batch_term = 0
+        self._read_ahead = ReadAhead()
+        self._run_term, self._run_prefix, self._run_suffix = (
+            0,
+            "",
+            "",
+        )  # the term and checkpoint of `_records`
         self._is_started = self._must_reset = self._can_roll_back = self._is_loading = False
         self._caught_up_at: int | None = None  # None after the event
         self._batches, self._at = b"", 0
@@ -4899,11 +5504,14 @@ class TableState:
         while self._caught_up_at is None or self._offset < self._caught_up_at:
             if self._records:
                 record = self._records.popleft()
-                self._offset, self._term = record.offset + 1, self._batch_term
-                if record.key is not None:
-                    return TableRecord(record.key, record.value, record, self._checkpoint())
+                value, key, _, offset = record
+                self._offset, self._term = offset + 1, self._run_term
+                if key is not None:
+                    return TableRecord(
+                        key, value, record, f"{self._run_prefix}{offset + 1}{self._run_suffix}"
+                    )
             elif self._at < len(self._batches):
-                self._decode_batch()
+                self._decode_run()
             else:
                 return None
         self._caught_up_at = None
@@ -4913,8 +5521,10 @@ class TableState:
         cluster, is_started = self._router.cluster, self._is_started
         try:
             if is_started:
-                request = follow_request(self._log, self._offset, self._pin, self._term)
-                return (yield from send(request)).batches
+                page = yield from follow_page(
+                    self._read_ahead, self._log, self._offset, self._pin, self._term
+                )
+                return page.batches
             return (yield from self._find_range())
         except Refused as error:
             if error.code not in _RESET_CODES or (error.code == Code.LOG_NOT_FOUND and not is_started):
@@ -4987,24 +5597,27 @@ class TableState:
                 raise
             return False, None
 
-    def _decode_batch(self) -> None:
-        """Decodes one batch at a time, because a page of compressed batches can be far larger unpacked."""
-        header = self._batches[self._at : self._at + BATCH_HEADER_SIZE]
-        end = self._at + BATCH_HEADER_SIZE + unpack_from(">I", header.ljust(BATCH_HEADER_SIZE), 44)[0]
+    def _decode_run(self) -> None:
+        """Decodes one run at a time, because a page of compressed batches can be far larger unpacked."""
         try:
-            records = decode_readable_records(self._batches[self._at : end])
+            records, end = decode_readable_run(self._batches, self._at)
         except DamagedBatch as cause:
             self._batches = b""  # the next call fetches the batch again
             raise DamagedBatch(cause.code, f"the batch of offset {self._offset}: {cause}") from cause
         if not records or not records[0].offset <= self._offset <= records[-1].offset:
             self._batches = b""
             raise violation(f"a batch does not contain the offset {self._offset}")
+        self._run_term = BatchHeader.at(self._batches, self._at).term
+        self._run_prefix, self._run_suffix = self._checkpoint_parts(self._run_term)
         self._records, self._at = deque(records[self._offset - records[0].offset :]), end
-        self._batch_term = term_of_batch(header)
 
     def _checkpoint(self) -> str:
-        term = f":{self._term}" if self._can_roll_back and self._term else ""
-        return f"{uid_of_pin(self._pin).hex()}:{self._offset}{term}"
+        prefix, suffix = self._checkpoint_parts(self._term)
+        return f"{prefix}{self._offset}{suffix}"
+
+    def _checkpoint_parts(self, term: int) -> tuple[str, str]:
+        """Returns the text before and after a checkpoint's offset."""
+        return f"{uid_of_pin(self._pin).hex()}:", f":{term}" if self._can_roll_back and term else ""
 
 
 def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int, int]:
@@ -6152,6 +6765,14 @@ class _ProcessState:
         return self._permits[log]
 
 
+def _take_permit(permits: queue.SimpleQueue[None]) -> bool:
+    try:
+        permits.get_nowait()
+    except queue.Empty:
+        return False
+    return True
+
+
 class _RouterAttribute[T]:
     """Exposes an attribute of the client's router for reading and writing."""
 
@@ -6339,15 +6960,11 @@ class Client:
         """
         state, deadline = self._state, deadline_after(timeout)
         operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
-        if not can_wait_for_threads():  # the holders of the permits cannot continue either
-            return self._run_until(operation, deadline)
         permits = state.permits_for(log)
-        try:
-            permits.get(
-                timeout=max(0, min(self.patience, deadline - time.monotonic(), threading.TIMEOUT_MAX))
-            )
-        except queue.Empty:
-            raise queue_timeout() from None
+        if not _take_permit(permits):
+            if not can_wait_for_threads():  # the holders of the permits cannot continue either
+                return self._run_until(operation, deadline)
+            self._wait_for_permit(permits, deadline)
         try:
             return self._run_until(operation, deadline)
         finally:
@@ -6625,8 +7242,15 @@ class Client:
     def _wait[T](self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
         return self._state.background.run(LoopCall(start))
 
+    def _wait_for_permit(self, permits: queue.SimpleQueue[None], deadline: float) -> None:
+        seconds = min(self.patience, deadline - time.monotonic(), threading.TIMEOUT_MAX)
+        try:
+            permits.get(timeout=max(0, seconds))
+        except queue.Empty:
+            raise queue_timeout() from None
+
     def _call[T](self, request: Request[T]) -> T:
-        return self._wait(lambda session: session.call(request))
+        return self._state.background.call(request)
 
     def _run[T](self, operation: Operation[T], timeout: Duration | None) -> T:
         return self._run_until(operation, deadline_after(timeout))
@@ -7187,9 +7811,10 @@ class AsyncClient:
         return self._states[key]
 
     async def _read(self, cursor: Cursor, timeout: Duration | None) -> AsyncIterator[Record]:
-        while (records := await self._run(cursor.next_page(), timeout)) is not None:
-            for record in records:
-                yield record
+        while (runs := await self._run(cursor.next_page(), timeout)) is not None:
+            for records in runs:
+                for record in records:
+                    yield record
 
     async def _run[T](self, operation: Operation[T], timeout: Duration | None) -> T:
         return await self._run_until(operation, deadline_after(timeout))

@@ -439,9 +439,10 @@ class AsyncClient:
         return self._states[key]
 
     async def _read(self, cursor: Cursor, timeout: Duration | None) -> AsyncIterator[Record]:
-        while (records := await self._run(cursor.next_page(), timeout)) is not None:
-            for record in records:
-                yield record
+        while (runs := await self._run(cursor.next_page(), timeout)) is not None:
+            for records in runs:
+                for record in records:
+                    yield record
 
     async def _run[T](self, operation: Operation[T], timeout: Duration | None) -> T:
         return await self._run_until(operation, deadline_after(timeout))

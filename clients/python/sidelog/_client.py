@@ -67,6 +67,14 @@ class _ProcessState:
         return self._permits[log]
 
 
+def _take_permit(permits: queue.SimpleQueue[None]) -> bool:
+    try:
+        permits.get_nowait()
+    except queue.Empty:
+        return False
+    return True
+
+
 class _RouterAttribute[T]:
     """Exposes an attribute of the client's router for reading and writing."""
 
@@ -254,15 +262,11 @@ class Client:
         """
         state, deadline = self._state, deadline_after(timeout)
         operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
-        if not can_wait_for_threads():  # the holders of the permits cannot continue either
-            return self._run_until(operation, deadline)
         permits = state.permits_for(log)
-        try:
-            permits.get(
-                timeout=max(0, min(self.patience, deadline - time.monotonic(), threading.TIMEOUT_MAX))
-            )
-        except queue.Empty:
-            raise queue_timeout() from None
+        if not _take_permit(permits):
+            if not can_wait_for_threads():  # the holders of the permits cannot continue either
+                return self._run_until(operation, deadline)
+            self._wait_for_permit(permits, deadline)
         try:
             return self._run_until(operation, deadline)
         finally:
@@ -540,8 +544,15 @@ class Client:
     def _wait[T](self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
         return self._state.background.run(LoopCall(start))
 
+    def _wait_for_permit(self, permits: queue.SimpleQueue[None], deadline: float) -> None:
+        seconds = min(self.patience, deadline - time.monotonic(), threading.TIMEOUT_MAX)
+        try:
+            permits.get(timeout=max(0, seconds))
+        except queue.Empty:
+            raise queue_timeout() from None
+
     def _call[T](self, request: Request[T]) -> T:
-        return self._wait(lambda session: session.call(request))
+        return self._state.background.call(request)
 
     def _run[T](self, operation: Operation[T], timeout: Duration | None) -> T:
         return self._run_until(operation, deadline_after(timeout))

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Coroutine, Iterable, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from ._core.errors import Error
 from ._core.follow import FollowStart, KeyFollowerState
@@ -15,7 +15,7 @@ from ._core.request import Operation
 from ._core.wire import NO_EXT, Duration, Text
 from ._io.background import CallSequence
 from ._io.handoff import LoopCall
-from ._io.session import deadline_after
+from ._io.session import Session, deadline_after
 
 if TYPE_CHECKING:
     from ._client import Client
@@ -159,5 +159,12 @@ def consume(
 
 
 def _read(client: Client, cursor: Cursor, timeout: Duration | None) -> Iterator[Record]:
-    while (records := client._run(cursor.next_page(), timeout)) is not None:
-        yield from records
+    def next_page(session: Session) -> Coroutine[Any, Any, Iterator[list[Record]] | None]:
+        return session.run(cursor.next_page(), deadline)
+
+    while True:
+        deadline = deadline_after(timeout)
+        if (runs := client._wait(next_page)) is None:
+            return
+        for records in runs:
+            yield from records

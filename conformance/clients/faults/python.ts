@@ -149,8 +149,8 @@ export const pythonFaults: readonly ClientFault[] = [
   connection(
     'done-when-sent',
     'append/plain',
-    'self._responses[request_id] = self._loop.create_future()',
-    '$&; BUG and request.op == 0x20 and response.set_result(bytes(38))',
+    'if share:',
+    'BUG and request.op == 0x20 and self._responses.pop(attempt.request_id).set_result(bytes(38))\n        if share:',
   ),
   routing(
     'doubt-forgotten',

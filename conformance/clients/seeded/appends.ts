@@ -17,6 +17,7 @@ const LOGS = ['orders', 'orders.eu'];
 const DELAYS_MS = [250, 61_500, 2 ** 31 + 500, 2 ** 32 + 500];
 const AFTER = 1;
 const ROUNDS = 7;
+const LONE_APPENDS = 12;
 const BATCH_SIZE_MAX = 64 << 10;
 /** The errors that a client gets when another client uses its generated key or producer name. */
 const COLLISIONS = ['IDEMPOTENCY_KEY_REUSED', 'PRODUCER_FENCED'];
@@ -61,6 +62,7 @@ class AppendScenario {
       await Promise.all([...calls, this.#appendTwins(`twin${round}`)]);
       if (random.below(4) === 0) this.#run.cut();
     }
+    for (const label of ['alone0', 'alone1']) await this.#appendAlone(label);
     faults.allow(0);
     for (const [i, process] of this.#processes.entries()) await this.#checkRecovered(process, `last${i}`);
     faults.applyLateRequests();
@@ -77,6 +79,19 @@ class AppendScenario {
       const size = random.pick([BATCH_SIZE_MAX - 2_000, BATCH_SIZE_MAX + 1]);
       await this.#append(process, this.#add(log, randomContent(random, label, size)));
     } else await this.#append(process, this.#add(log, randomContent(random, label)));
+  }
+
+  /** A library may have a shortcut for a lone caller. Faults and a second caller then interrupt that caller. */
+  async #appendAlone(label: string): Promise<void> {
+    const random = this.#run.fork(label);
+    const process = random.pick(this.#processes);
+    const append = (name: string): Promise<Answer> =>
+      this.#append(process, this.#add(LOGS[0]!, randomContent(random, `${label}-${name}`)));
+    this.#run.faults.allow(0);
+    for (let i = 0; i < LONE_APPENDS; i++) await append(`${i}`);
+    this.#run.faults.allow(2);
+    for (let i = 0; i < 3; i++) await append(`faulty${i}`);
+    await Promise.all([append('first'), append('second')]);
   }
 
   /** Equal records of two processes are two records. */

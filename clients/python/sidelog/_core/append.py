@@ -14,7 +14,7 @@ from .errors import Code, Refused
 from .fingerprint import untraced_fingerprint
 from .identity import KnownLogs, current_pin, pin_of_uid
 from .producer import ProducerPool
-from .records import Headers, Record, encode, encode_batch, encode_json
+from .records import Headers, decode_record, encode_batch, encode_fields, encode_json
 from .request import Operation, Request, numbers, send
 from .routing import Router
 from .scheduled import idempotency_key_of
@@ -40,6 +40,16 @@ class Receipt:
     replaced: bool = False  # `replace` has canceled a pending record
 
 
+def _receipt_at(offset: int) -> Receipt:
+    """Equals `Receipt(offset)`. The constructor of a frozen class would set each default separately."""
+    receipt = object.__new__(Receipt)
+    receipt.__dict__.update(_EMPTY_RECEIPT, offset=offset)
+    return receipt
+
+
+_EMPTY_RECEIPT = vars(Receipt())
+
+
 class Appender:
     """Appends to logs by name, and notices when a name has come to mean a different log."""
 
@@ -59,17 +69,20 @@ class Appender:
         idempotency_key: Text | None,
         replace: bool,
     ) -> Operation[Receipt]:
-        record = _record_of(value, key, headers)
-        encoded = encode(record)
+        encoded = encode_value(value, key, headers)
         once, due = encode_append_options(at, after, idempotency_key, replace)
         identity = self._identities.get(log) or self._identities.setdefault(log, _LogIdentity())
 
         def store(pin: bytes) -> Operation[tuple[Receipt, bytes]]:
             if due is None and once is None:
-                return (yield from self._append_plain(log, encoded))
+                pool = self._pools.get(log) or self._pools.setdefault(log, ProducerPool(log))
+                offset, pin = yield from pool.append(encoded)
+                return _receipt_at(self._known.issue(log, offset, pin)), pin
             pin = (yield from current_pin(log)) if pin == NO_EXT else pin
             target = KeyedAppend(self._known, log, pin, once, due)
-            fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
+            fingerprint = (
+                NO_EXT if once is None else untraced_fingerprint(decode_record(encoded[4:], -1), due)
+            )
             return (yield from target.store(encoded, fingerprint))
 
         receipt: Receipt
@@ -77,11 +90,6 @@ class Appender:
         if identity.update(pin):
             self._on_log_replaced(log)
         return receipt
-
-    def _append_plain(self, log: str, record: bytes) -> Operation[tuple[Receipt, bytes]]:
-        pool = self._pools.get(log) or self._pools.setdefault(log, ProducerPool(log))
-        offset, pin = yield from pool.append(record)
-        return Receipt(self._known.issue(log, offset, pin)), pin
 
 
 class _LogIdentity:
@@ -113,14 +121,10 @@ def _on_current_log[T](store: Callable[[bytes], Operation[T]], pin: bytes) -> Op
 
 
 def encode_value(value: Value, key: Text | None, headers: Headers) -> bytes:
-    return encode(_record_of(value, key, headers))
-
-
-def _record_of(value: Value, key: Text | None, headers: Headers) -> Record:
     if isinstance(value, (dict, list)):
         value = encode_json(value)
     data = None if value is None else to_bytes("a value that is not a dict or list", value)
-    return Record(data, None if key is None else to_bytes("key", key), headers=headers)
+    return encode_fields(data, None if key is None else to_bytes("key", key), headers)
 
 
 def encode_append_options(

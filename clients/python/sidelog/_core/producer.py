@@ -12,6 +12,8 @@ from .records import BATCH_HEADER_SIZE, Record, encode, encode_batch
 from .request import Operation, Request, numbers, send
 from .wire import INIT_PRODUCER, NO_EXT, NONE, PRODUCE, TIMEOUT_MS, log_pin, text
 
+_UNCONDITIONAL = pack(">BBIQQ", 0, 0, TIMEOUT_MS, NONE, 0)  # the fields of PRODUCE after the log's name
+
 
 class ProducerState:
     """The identity and sequence number of a producer. Only one operation may use it at a time."""
@@ -61,11 +63,11 @@ class ProducerState:
         return offset
 
     def _produce(self, records: list[bytes], may_register: bool) -> Operation[int]:
-        head = text(self.log) + pack(">BBIQQ", 0, 0, TIMEOUT_MS, NONE, 0) + self.same_log
+        head = text(self.log) + _UNCONDITIONAL + self.same_log
         batch = encode_batch(records, self.id, self.epoch, self.seq)
         request = Request(PRODUCE, head + batch, numbers("4Q4B"))
         try:
-            return int((yield from send(request))[0])
+            return int((yield request)[0])
         except Refused as error:
             # A log remembers only its latest producers. If this was the first attempt, nothing is stored.
             if error.code != Code.UNKNOWN_PRODUCER or request.was_in_doubt or not may_register:

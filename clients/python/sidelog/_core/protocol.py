@@ -95,17 +95,30 @@ class Protocol:
     def is_finished(self) -> bool:
         return self.is_draining and not self._open
 
+    @property
+    def is_idle(self) -> bool:
+        """True if the connection accepts requests, and has no open request and no incomplete frame."""
+        return not (self._open or self._input or self.is_draining)
+
     def is_receiving_slowly(self, now: float) -> bool:
         """True while a slow frame is arriving, unless the server has fallen silent."""
         return self._heard_at - self._frame_began_at >= SLOW_FRAME and now < self._heard_at + 2 * SILENCE
 
     def send(self, op: int, payload: bytes) -> int:
         """Returns the id of the request."""
+        request_id = self.new_id()
+        self.expect(op, request_id)
+        self._write(frame(op, request_id, payload))
+        return request_id
+
+    def new_id(self) -> int:
         self._last_id = self._last_id % 0xFFFFFFFF + 1
-        self._open[self._last_id] = op
-        self._sent_at = None
-        self._write(frame(op, self._last_id, payload))
         return self._last_id
+
+    def expect(self, op: int, request_id: int) -> None:
+        """Notes that a request has been sent."""
+        self._open[request_id] = op
+        self._sent_at = None
 
     def cancel(self, request_id: int) -> None:
         if request_id in self._open:
@@ -125,7 +138,7 @@ class Protocol:
             self.send(wire.PING, bytes(4) + NO_EXT)
         return ping_at if self._pinged_at == math.inf else self._pinged_at + SILENCE
 
-    def receive(self, data: bytes, now: float) -> Iterator[tuple[int, bytes | Refused]]:
+    def receive(self, data: bytes | memoryview, now: float) -> Iterator[tuple[int, bytes | Refused]]:
         """Yields each complete response with its id. Raises Error or struct.error to end the connection."""
         self._heard_at, self._pinged_at = now, math.inf
         if not self._input:
@@ -141,7 +154,7 @@ class Protocol:
                 raise violation(f"a frame of {length} bytes")
             if len(self._input) < 4 + length:
                 return
-            payload = self._take(4 + length)[12:]
+            payload = self._take(4 + length, skip=12)
             if op == wire.LIST_LOGS == self._open.get(request_id):
                 if flags & wire.MORE:
                     self._partial.setdefault(request_id, bytearray()).extend(payload)
@@ -160,8 +173,9 @@ class Protocol:
                     raise reason
                 self.is_draining = True
 
-    def _take(self, size: int) -> bytes:
-        data = bytes(self._input[:size])
+    def _take(self, size: int, skip: int = 0) -> bytes:
+        with memoryview(self._input) as view:
+            data = view[skip:size].tobytes()
         del self._input[:size]
         self._frame_began_at = self._heard_at
         return data

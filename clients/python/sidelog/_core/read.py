@@ -5,19 +5,32 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Callable, Iterator
-from struct import pack, unpack_from
+from struct import pack
 from typing import NamedTuple
 
 from .errors import Code, DamagedBatch, Error, Refused
 from .identity import KnownLogs, pin_of_uid
-from .records import BATCH_HEADER_SIZE, Record, decode_batch, has_valid_header
+from .records import BatchHeader, Record, decode_run
 from .request import LONG_POLL, Operation, Request, numbers, send
-from .rollback import TermRange, reported_term, term_of_batch, with_prev_term
+from .rollback import TermRange, reported_term, with_prev_term
 from .routing import Router
-from .wire import FETCH, GET_POSITION, LINEARIZABLE, NO_EXT, NONE, PUT_POSITION, Fields, log_pin, ranged, text
+from .wire import (
+    FETCH,
+    GET_POSITION,
+    LINEARIZABLE,
+    NO_EXT,
+    NONE,
+    PUT_POSITION,
+    U64_MAX,
+    Fields,
+    log_pin,
+    ranged,
+    text,
+)
 
 OnDamage = Callable[[DamagedBatch], object] | None
 _FROM_OFFSET, _FROM_EARLIEST, _FROM_END = range(3)
+_READ_AHEAD_PAGE_MIN = 64 << 10
 
 
 class FetchResponse(NamedTuple):
@@ -51,6 +64,30 @@ class ReadHistory:
         return NO_EXT if cluster == self._router.cluster else pin
 
 
+class ReadAhead:
+    """Requests a reader's next page early, so that the server reads it while the app processes this one."""
+
+    def __init__(self) -> None:
+        self._early: Request[FetchResponse] | None = None
+        self._has_page = False  # many readers stop within their first page
+
+    def fetch(self, log: str, request: Request[FetchResponse], wait: float) -> Operation[FetchResponse]:
+        """`wait` is that of the reader's next request. The operation must run in a session."""
+        early, self._early = self._early, None
+        if early is not None and early.payload == request.payload:
+            request.attempt = early.attempt
+        page = yield from send(request)
+        if self._has_page and len(page.batches) >= _READ_AHEAD_PAGE_MIN:
+            last = BatchHeader.last_in(page.batches)
+            # At the log's end, an early response would miss the records that are appended meanwhile.
+            if last.is_valid and last.next_offset < min(page.committed_end, U64_MAX):
+                self._early = _fetch(log, _FROM_OFFSET, last.next_offset, page.pin, wait, last.term)
+                self._early.is_read_ahead = True
+                yield self._early
+        self._has_page = True
+        return page
+
+
 class Cursor:
     """The progress of one `consume` call."""
 
@@ -67,7 +104,7 @@ class Cursor:
     ):
         self._history, self._log, self._offset = history, log, start
         self._follow, self._on_damage, self._position = follow, on_damage, position
-        self._has_response = False
+        self._has_response, self._read_ahead = False, ReadAhead()
         last_pin, last = history.last_batches.get(log, (NO_EXT, TermRange()))
         if position is not None:
             last_pin, last = pin, position._terms
@@ -78,15 +115,15 @@ class Cursor:
         if ranged("prev_term", prev_term, 0, 2**53 - 1) and start:
             self._term = prev_term
 
-    def next_page(self) -> Operation[Iterator[Record] | None]:
-        """Returns the next records, or None at the end. The caller must exhaust them before the next call."""
+    def next_page(self) -> Operation[Iterator[list[Record]] | None]:
+        """Returns runs of records, or None at the end. The caller must exhaust them before the next call."""
         origin = _FROM_EARLIEST if self._offset is None else _FROM_OFFSET
         # A long wait needs the log's identity and term, or a retry could miss a replacement or a rollback.
         wait = LONG_POLL if self._follow and self._has_response else 0
         request = _fetch(self._log, origin, self._offset or 0, self._pin, wait, self._term)
         request.patience = math.inf if self._follow else None
         try:
-            page = yield from send(request)
+            page = yield from self._read_ahead.fetch(self._log, request, LONG_POLL if self._follow else 0)
         except Refused as error:
             if error.code == Code.LOG_CHANGED:  # the app knows now, and may read at any offset
                 self._history.last_batches.pop(self._log, None)
@@ -106,29 +143,31 @@ class Cursor:
         else:
             self._position._terms = self._position._terms.followed_by(records)
 
-    def _decode(self, batches: bytes, start: int) -> Iterator[Record]:
+    def _decode(self, batches: bytes, start: int) -> Iterator[list[Record]]:
         at = 0
         while at < len(batches):
-            header = batches[at : at + BATCH_HEADER_SIZE]
-            first, _, _, size, count = unpack_from(">QQIII", header.ljust(BATCH_HEADER_SIZE), 24)
-            end = at + BATCH_HEADER_SIZE + size
-            if has_valid_header(header):
-                self._note(TermRange(first, first + count, term_of_batch(header)))
             try:
-                records = decode_batch(batches[at:end])
+                records, at = decode_run(batches, at)
             except DamagedBatch as cause:
-                error = DamagedBatch(cause.code, f"the batch of offset {start}: {cause}")
-                if has_valid_header(header) and first + count > start:
-                    error.next_offset = first + count
-                if self._on_damage is None or error.next_offset is None:
-                    raise error from cause
-                self._on_damage(error)
+                header = BatchHeader.at(batches, at)
+                self._report_damage(header, start, cause)
+                start, at = header.next_offset, at + header.size
             else:
-                for record in records[max(0, start - first) :]:
-                    record.term = self._term
-                    yield record
-            start, at = max(start, first + count), end
+                first = records[0].offset
+                self._note(TermRange(first, first + len(records), records[0].term))
+                yield records[start - first :] if start > first else records
+                start = max(start, first + len(records))
         self._offset = start
+
+    def _report_damage(self, header: BatchHeader, start: int, cause: DamagedBatch) -> None:
+        """Returns only if the reader may skip the batch."""
+        error = DamagedBatch(cause.code, f"the batch of offset {start}: {cause}")
+        if header.is_valid:
+            self._note(TermRange(header.first, header.next_offset, header.term))
+            error.next_offset = header.next_offset if header.next_offset > start else None
+        if self._on_damage is None or error.next_offset is None:
+            raise error from cause
+        self._on_damage(error)
 
 
 class PositionState:
@@ -229,9 +268,11 @@ def range_request(log: str, pin: bytes) -> Request[FetchResponse]:
     return request
 
 
-def follow_request(log: str, offset: int, pin: bytes, prev_term: int) -> Request[FetchResponse]:
+def follow_page(
+    read_ahead: ReadAhead, log: str, offset: int, pin: bytes, prev_term: int
+) -> Operation[FetchResponse]:
     """A read that waits at the log's end."""
-    return _fetch(log, _FROM_OFFSET, offset, pin, LONG_POLL, prev_term)
+    return read_ahead.fetch(log, _fetch(log, _FROM_OFFSET, offset, pin, LONG_POLL, prev_term), LONG_POLL)
 
 
 def _fetch(

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import functools
 import struct
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from typing import Any, cast
 
-from .wire import TIMEOUT_MS, Feature, Fields
+from .wire import NO_EXT, TIMEOUT_MS, Feature, Fields
 
 RESPONSE_TIMEOUT = TIMEOUT_MS / 1000 + 10
 LONG_POLL = 20.0  # seconds that the server holds a claim or a read at the end of the log
@@ -33,6 +34,8 @@ class Request[T]:
     was_in_doubt: bool = False  # an earlier attempt may have taken effect
     delay: float = 0  # seconds to pause before the first attempt
     server_features: int = 0  # the features of the connection that carried the last attempt
+    is_read_ahead: bool = False  # the session only starts `attempt`, and returns None at once
+    attempt: Any = None  # the I/O layer's state of a read that was sent ahead
 
     def allows_second_call(self) -> bool:
         return self.is_repeatable if self.is_call_repeatable is None else self.is_call_repeatable
@@ -50,9 +53,18 @@ def raw(fields: Fields) -> bytes:
     return fields.data
 
 
+@functools.cache
 def numbers(layout: str) -> Callable[[Fields], tuple[Any, ...]]:
     """Returns a parser for a response that has only numbers. The last item of its result is the ext block."""
-    return lambda fields: (*fields.numbers(layout), fields.end())
+    with_empty_ext = struct.Struct(f">{layout}2x")
+
+    def parse(fields: Fields) -> tuple[Any, ...]:
+        data = fields.data
+        if len(data) == with_empty_ext.size and fields.at == 0 and data.endswith(NO_EXT):
+            return (*with_empty_ext.unpack(data), {})
+        return (*fields.numbers(layout), fields.end())
+
+    return parse
 
 
 def outcomes(count: int) -> Callable[[Fields], bytes]:

@@ -6,7 +6,7 @@ the server refuses it with LOG_CHANGED if that record has another term now.
 
 from __future__ import annotations
 
-from struct import pack, unpack, unpack_from
+from struct import pack, unpack
 from typing import NamedTuple
 
 from .wire import NO_EXT, merge_ext
@@ -29,10 +29,6 @@ class TermRange(NamedTuple):
         if later.term != self.term or later.start > self.end or later.end < self.start:
             return later
         return TermRange(min(self.start, later.start), max(self.end, later.end), self.term)
-
-
-def term_of_batch(header: bytes) -> int:
-    return int(unpack_from(">Q", header, 16)[0])
 
 
 def reported_term(ext: dict[int, bytes]) -> int | None:

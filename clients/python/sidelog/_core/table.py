@@ -9,16 +9,14 @@ from __future__ import annotations
 import re
 from collections import deque
 from dataclasses import dataclass
-from struct import unpack_from
 from typing import Literal, NamedTuple
 
 from .compaction import compaction_request, table_kind_request
 from .errors import Code, DamagedBatch, Refused, refusal, violation
 from .identity import pin_of_uid, uid_of_pin
-from .read import follow_request, range_request
-from .records import BATCH_HEADER_SIZE, Record, decode_readable_records
+from .read import ReadAhead, follow_page, range_request
+from .records import BatchHeader, Record, decode_readable_run
 from .request import Operation, send
-from .rollback import term_of_batch
 from .routing import Router
 from .wire import NO_EXT, U64_MAX
 
@@ -36,7 +34,7 @@ class TableReset:
     type: Literal["reset"] = "reset"
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, init=False)
 class TableRecord:
     """The app must set a key to a value, or delete the key if the value is None."""
 
@@ -45,6 +43,18 @@ class TableRecord:
     record: Record  # it may be a copy, which repeats the key's current value
     checkpoint: str  # valid once the record is applied
     type: Literal["record"] = "record"
+
+    def __init__(
+        self,
+        key: bytes,
+        value: bytes | None,
+        record: Record,
+        checkpoint: str,
+        type: Literal["record"] = "record",
+    ):
+        fields = self.__dict__  # the generated constructor of a frozen class is three times slower
+        fields["key"], fields["value"], fields["record"] = key, value, record
+        fields["checkpoint"], fields["type"] = checkpoint, type
 
 
 @dataclass(frozen=True)
@@ -79,7 +89,12 @@ class TableState:
         self._router, self._log, self._wait_for_load = router, log, wait_for_load
         # The term is that of the record before the offset, or 0 if it is unknown.
         self._pin, self._offset, self._term = _parse_checkpoint(checkpoint)
-        self._batch_term = 0
+        self._read_ahead = ReadAhead()
+        self._run_term, self._run_prefix, self._run_suffix = (
+            0,
+            "",
+            "",
+        )  # the term and checkpoint of `_records`
         self._is_started = self._must_reset = self._can_roll_back = self._is_loading = False
         self._caught_up_at: int | None = None  # None after the event
         self._batches, self._at = b"", 0
@@ -94,11 +109,14 @@ class TableState:
         while self._caught_up_at is None or self._offset < self._caught_up_at:
             if self._records:
                 record = self._records.popleft()
-                self._offset, self._term = record.offset + 1, self._batch_term
-                if record.key is not None:
-                    return TableRecord(record.key, record.value, record, self._checkpoint())
+                value, key, _, offset = record
+                self._offset, self._term = offset + 1, self._run_term
+                if key is not None:
+                    return TableRecord(
+                        key, value, record, f"{self._run_prefix}{offset + 1}{self._run_suffix}"
+                    )
             elif self._at < len(self._batches):
-                self._decode_batch()
+                self._decode_run()
             else:
                 return None
         self._caught_up_at = None
@@ -108,8 +126,10 @@ class TableState:
         cluster, is_started = self._router.cluster, self._is_started
         try:
             if is_started:
-                request = follow_request(self._log, self._offset, self._pin, self._term)
-                return (yield from send(request)).batches
+                page = yield from follow_page(
+                    self._read_ahead, self._log, self._offset, self._pin, self._term
+                )
+                return page.batches
             return (yield from self._find_range())
         except Refused as error:
             if error.code not in _RESET_CODES or (error.code == Code.LOG_NOT_FOUND and not is_started):
@@ -182,24 +202,27 @@ class TableState:
                 raise
             return False, None
 
-    def _decode_batch(self) -> None:
-        """Decodes one batch at a time, because a page of compressed batches can be far larger unpacked."""
-        header = self._batches[self._at : self._at + BATCH_HEADER_SIZE]
-        end = self._at + BATCH_HEADER_SIZE + unpack_from(">I", header.ljust(BATCH_HEADER_SIZE), 44)[0]
+    def _decode_run(self) -> None:
+        """Decodes one run at a time, because a page of compressed batches can be far larger unpacked."""
         try:
-            records = decode_readable_records(self._batches[self._at : end])
+            records, end = decode_readable_run(self._batches, self._at)
         except DamagedBatch as cause:
             self._batches = b""  # the next call fetches the batch again
             raise DamagedBatch(cause.code, f"the batch of offset {self._offset}: {cause}") from cause
         if not records or not records[0].offset <= self._offset <= records[-1].offset:
             self._batches = b""
             raise violation(f"a batch does not contain the offset {self._offset}")
+        self._run_term = BatchHeader.at(self._batches, self._at).term
+        self._run_prefix, self._run_suffix = self._checkpoint_parts(self._run_term)
         self._records, self._at = deque(records[self._offset - records[0].offset :]), end
-        self._batch_term = term_of_batch(header)
 
     def _checkpoint(self) -> str:
-        term = f":{self._term}" if self._can_roll_back and self._term else ""
-        return f"{uid_of_pin(self._pin).hex()}:{self._offset}{term}"
+        prefix, suffix = self._checkpoint_parts(self._term)
+        return f"{prefix}{self._offset}{suffix}"
+
+    def _checkpoint_parts(self, term: int) -> tuple[str, str]:
+        """Returns the text before and after a checkpoint's offset."""
+        return f"{uid_of_pin(self._pin).hex()}:", f":{term}" if self._can_roll_back and term else ""
 
 
 def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int, int]:

@@ -113,6 +113,8 @@ class Fields:
 
 
 def to_bytes(what: str, value: Any) -> bytes:
+    if type(value) is bytes:
+        return value
     if isinstance(value, str):
         return value.encode()
     if isinstance(value, (bytes, bytearray, memoryview)):
@@ -123,7 +125,7 @@ def to_bytes(what: str, value: Any) -> bytes:
 def sized(what: str, data: bytes) -> bytes:
     if len(data) > 65535:
         raise ValueError(f"{what} has at most 65,535 bytes")
-    return pack(">H", len(data)) + data
+    return len(data).to_bytes(2) + data
 
 
 def long_bytes(data: bytes) -> bytes:

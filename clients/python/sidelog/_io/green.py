@@ -26,6 +26,11 @@ def has_green_threads() -> bool:
     return "greenlet" in sys.modules and not inspect.isbuiltin(_thread.get_ident)
 
 
+def has_plain_threads() -> bool:
+    """Returns False if gevent or eventlet may have replaced threads, sockets or `select`."""
+    return "gevent.monkey" not in sys.modules and not has_green_threads()
+
+
 def new_thread_queue() -> Any:
     """With `patch_all(thread=False)`, gevent still installs its queue, which cannot wake an OS thread."""
     monkey = None if has_green_threads() else sys.modules.get("gevent.monkey")

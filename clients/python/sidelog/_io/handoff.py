@@ -34,7 +34,7 @@ class Handoff[T]:
     def wait(self, deadline: float = math.inf) -> bool:
         """Returns False at the deadline. It waits in steps, because Ctrl-C cannot interrupt it on Windows."""
         while not self.is_done and (left := deadline - time.monotonic()) > 0:
-            if self._gate.acquire(timeout=min(left, 1)):
+            if self._gate.acquire(True, min(left, 1)):
                 self._gate.release()
         return self.is_done
 
@@ -68,6 +68,14 @@ class LoopCall[T](Handoff[T]):
         self._task.add_done_callback(self._end)
         if self._is_canceled:
             self._task.cancel()
+
+    def withdraw(self) -> bool:
+        """Returns True if the call has not begun. It will then never begin."""
+        try:
+            self._unclaimed.pop()
+        except IndexError:
+            return False
+        return True
 
     async def ended(self) -> None:
         """Must be called on the loop that has begun the call."""

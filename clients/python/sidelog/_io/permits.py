@@ -29,10 +29,15 @@ class Permits:
     def has_waiters(self) -> bool:
         return self._waiting > 0
 
+    def try_acquire(self, count: int = 1) -> bool:
+        if self._free < count or self._waiting > 0:
+            return False
+        self._free -= count
+        return True
+
     async def acquire(self, deadline: float, count: int = 1) -> None:
         """Raises TimedOut if the permits are not free by `deadline`, which is a value of `time.monotonic`."""
-        if self._free >= count and self._waiting == 0:
-            self._free -= count
+        if self.try_acquire(count):
             return
         loop = asyncio.get_running_loop()
         is_granted: asyncio.Future[bool] = loop.create_future()

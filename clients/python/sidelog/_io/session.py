@@ -13,8 +13,10 @@ from .._core.errors import Code, Error, TimedOut, client_closed, clone, forbid_r
 from .._core.request import Operation, Request
 from .._core.routing import RetryPolicy
 from .._core.wire import Duration, milliseconds
+from .attempt import FirstAttempt
 from .connection import Connection
 from .dialer import Dialer
+from .loan import Loan
 from .waits import JobWaits
 
 
@@ -58,8 +60,37 @@ class Session:
             self._waits = JobWaits(self.call)
         return self._waits
 
-    async def call[T](self, request: Request[T]) -> T:
-        return (await self.call_linked(request))[0]
+    @property
+    def loan(self) -> Loan | None:
+        """The current connection's socket, if a caller may borrow it. Any thread may read this property."""
+        connections = self._connections
+        return connections[-1].loan if connections else None
+
+    def start(self, attempt: FirstAttempt) -> None:
+        """Queues a first attempt if the current connection can accept it at once. Call `flush` afterwards."""
+        if attempt.is_abandoned or not (self._connections and self._connections[-1].start(attempt)):
+            attempt.set_result(None)
+
+    def flush(self) -> None:
+        if self._connections:
+            self._connections[-1].flush()
+
+    async def call[T](self, request: Request[T], attempt: FirstAttempt | None = None) -> T:
+        """`attempt` is the request's first attempt, if `start` or a borrower has made one in this session."""
+        if request.is_read_ahead:
+            request.attempt = FirstAttempt(request)
+            self.start(request.attempt)
+            self.flush()  # the loop may not run again until the app has processed its page
+            return cast(T, None)
+        early: FirstAttempt | None = request.attempt
+        # An early read that has failed is ignored, because its error may be outdated.
+        if (
+            early is not None
+            and early.connection in self._connections
+            and not isinstance(early.outcome, Error)
+        ):
+            attempt = early
+        return (await self.call_linked(request, None, attempt))[0]
 
     async def run[T](self, operation: Operation[T], deadline: float = math.inf) -> T:
         try:
@@ -76,7 +107,10 @@ class Session:
             return cast(T, finished.value)
 
     async def call_linked[T](
-        self, request: Request[T], cancel: asyncio.Future[None] | None = None
+        self,
+        request: Request[T],
+        cancel: asyncio.Future[None] | None = None,
+        attempt: FirstAttempt | None = None,
     ) -> tuple[T, Connection]:
         """Returns the response and the connection that carried it. `cancel` ends a long poll and retries."""
         closings, policy = self._closings, RetryPolicy(self.router, request, time.monotonic())
@@ -86,6 +120,13 @@ class Session:
         while True:
             connection = None
             try:
+                if attempt is not None and attempt.connection is not None:
+                    first, connection, attempt = attempt, attempt.connection, None
+                    cluster, limit = (
+                        connection.protocol.terms.cluster,
+                        policy.response_timeout(time.monotonic()),
+                    )
+                    return await connection.resume(request, first, limit), connection
                 if self._closings != closings:
                     raise client_closed()
                 connection = await self.connection(request.deadline)
@@ -122,6 +163,11 @@ class Session:
             await asyncio.sleep(0.1)
 
     async def connection(self, deadline: float = math.inf) -> Connection:
+        if self.loan is not None and not self._connections[-1].protocol.is_draining:
+            closings = self._closings
+            await self._connections[-1].reclaim()
+            if self._closings != closings:
+                raise client_closed()
         if self._connections and not self._connections[-1].protocol.is_draining:
             return self._connections[-1]
         # All callers share one dial, which continues if one of them times out or is canceled.

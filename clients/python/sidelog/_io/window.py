@@ -20,6 +20,15 @@ class AppendWindow:
         self._permits = Permits(_WINDOW_MIN)
         self._sent: dict[int, tuple[int, float]] = {}  # the share and the time of each request
 
+    @property
+    def has_waiters(self) -> bool:
+        return self._permits.has_waiters
+
+    def try_acquire(self, size: int) -> int | None:
+        """Like `acquire`, but returns None instead of waiting."""
+        share = min(size, _WINDOW_MIN)
+        return share if self._permits.try_acquire(share) else None
+
     async def acquire(self, size: int, deadline: float) -> int:
         """Returns the append's share, which the caller must pass to `hold` or `release`."""
         share = min(size, _WINDOW_MIN)
