@@ -101,11 +101,7 @@ export class Connections {
     if (this.#route.url.protocol !== 'https:') return false;
     const tls = this.#route.tls();
     if (tls === this.#trust?.tls) return false;
-    const { ca, cert, key } = tls;
-    // As in the client library, an intermediate is trusted without its root.
-    const allowPartialTrustChain = ca !== undefined;
-    const context = createSecureContext({ ca, cert, key, allowPartialTrustChain, minVersion: 'TLSv1.2' });
-    this.#trust = { tls, context };
+    this.#trust = { tls, context: secureContextOf(tls) };
     return true;
   }
 
@@ -126,7 +122,13 @@ export class Connections {
   }
 }
 
-function secured(
+export function secureContextOf({ ca, cert, key }: TlsOptions): SecureContext {
+  // As in the client library, an intermediate is trusted without its root.
+  const allowPartialTrustChain = ca !== undefined;
+  return createSecureContext({ ca, cert, key, allowPartialTrustChain, minVersion: 'TLSv1.2' });
+}
+
+export function secured(
   plain: Socket,
   host: string,
   tls: TlsOptions,

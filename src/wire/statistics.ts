@@ -75,6 +75,14 @@ export const FORWARD_STATISTICS = {
     description: 'Records refused since the last accepted one.',
     metric: 'refusals_in_a_row',
   },
+  possiblyRepeated: {
+    description: 'Records that Kafka may have stored twice; 0 for other targets.',
+    metric: 'possibly_repeated_records_total',
+  },
+  retimed: {
+    description: 'Records that were sent to Kafka with another timestamp; 0 for other targets.',
+    metric: 'retimed_records_total',
+  },
 } as const satisfies StatisticTable;
 
 export type Statistics<Table> = { readonly [Name in keyof Table]: number };

@@ -9,7 +9,7 @@
 {{- $entries := dict }}
 {{- range $name, $given := $all }}
 {{- $entry := omit $given "secret" }}
-{{- range $key, $path := pick $given "tokenFile" "headersFile" "signingKeyFile" "tlsDir" "tlsCa" "tlsCert" "tlsKey" }}
+{{- range $key, $path := pick $given "tokenFile" "headersFile" "signingKeyFile" "saslPasswordFile" "tlsDir" "tlsCa" "tlsCert" "tlsKey" }}
 {{- if not (isAbs $path) }}
 {{- if not $given.secret }}
 {{- fail (printf "%s.%s.%s: set %s.%s.secret to the secret that has this file" $plural $name $key $plural $name) }}

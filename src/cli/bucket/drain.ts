@@ -8,7 +8,7 @@ import { type DrainOptions, drainInstances, isAbandoned } from '../../features/p
 import { listInstances } from '../../features/pool/markers.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import { loadSettings, SettingError, type Settings } from '../../start/config.ts';
-import { forwardsOf } from '../../wiring/forwards/build.ts';
+import { loadForwards } from '../../wiring/forwards/build.ts';
 import { createLogger } from '../../text/logger.ts';
 import { printable } from '../../text/printable.ts';
 import type { ClosableStore } from '../../wiring/bucket.ts';
@@ -56,7 +56,7 @@ async function prepare(
   try {
     const settings = loadSettings(values, process.env);
     // Without forwards, the drain would only park records that the next instance could deliver.
-    if (forwardsOf(settings).length === 0) {
+    if ((await loadForwards(settings)).length === 0) {
       throw new SettingError("give the pool's forwards, with --config or --forward as for sidelog serve");
     }
     return { settings, store: await openCommandStore(url) };

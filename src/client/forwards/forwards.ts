@@ -13,6 +13,7 @@ import {
   LETTERS_NAMED_MAX,
   whyNotDone,
 } from '../../wire/forwards/forward-control.ts';
+import { LATER_STATISTICS } from '../../wire/forwards/forward-states.ts';
 import { NONE } from '../../wire/limits.ts';
 import { FORWARD_CONTROL } from '../../wire/operations/forwards.ts';
 import { refused } from '../../wire/record.ts';
@@ -214,6 +215,6 @@ function checkLetters(field: string, value: unknown): void {
 /** Restores the unknown figures of a status, because JSON cannot represent NaN. */
 function revive(_key: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || !('state' in value)) return value;
-  const status = value as ForwardStatus;
+  const status = { ...LATER_STATISTICS, ...value } as ForwardStatus;
   return status.state === 'unknown' ? { ...status, behind: Number.NaN, oldestAgeMs: Number.NaN } : status;
 }

@@ -19,6 +19,7 @@ import type {
   ForwardStatus,
   LetterCounts,
 } from '../../wire/forwards/described-forwards.ts';
+import { LATER_STATISTICS } from '../../wire/forwards/forward-states.ts';
 import type { QuotingStatus } from './status/status.ts';
 
 /** `awaited`: the forward that the caller waits for; '' = none. */
@@ -115,7 +116,12 @@ function sent({ forwards, ...rest }: LeaderReport): SentReport {
 
 function received({ forwards, fullErrors, restrictedErrors, ...rest }: SentReport): LeaderReport {
   const statuses = forwards.map(
-    (status, at): QuotingStatus => ({ ...status, fullError: fullErrors[at]!, ...restrictedErrors?.[at] }),
+    (status, at): QuotingStatus => ({
+      ...LATER_STATISTICS,
+      ...status,
+      fullError: fullErrors[at]!,
+      ...restrictedErrors?.[at],
+    }),
   );
   return { ...rest, forwards: statuses };
 }

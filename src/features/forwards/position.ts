@@ -19,6 +19,8 @@ import {
   salvagedSeries,
 } from '../../replica/modules/forwards/forwards.ts';
 import type { DyingRange, ForwardChange, ForwardRow } from '../../replica/modules/forwards/forwards.ts';
+import { KAFKA_ROUNDS, KafkaChangeKind } from '../../replica/modules/forwards/kafka-rounds.ts';
+import type { ModuleState, StateModule } from '../../replica/modules/module.ts';
 import { requireNoGrowth } from '../../replica/modules/kafka/growth.ts';
 import { holdSkipped, releaseSkipped } from '../../replica/records/missing.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -143,6 +145,18 @@ export class ForwardPosition {
     return this.row;
   }
 
+  /** Resolves once everything that has been staged in the log so far is committed. */
+  nextCommit(): Promise<void> {
+    this.#find();
+    return this.#replica.modules.committed(this.#deadlineMs());
+  }
+
+  /** Stages a change of the state that the forward keeps beside its row. */
+  stage<State extends ModuleState<Change>, Change>(module: StateModule<State, Change>, change: Change): void {
+    if (!this.isLeading || this.#replica.condition.writes !== 0) throw this.#refusal();
+    this.#replica.modules.stage(module, change);
+  }
+
   /** Resolves if this node still leads the log. */
   async confirm(): Promise<void> {
     this.#find();
@@ -249,7 +263,11 @@ export class ForwardPosition {
   }
 
   async forget(): Promise<void> {
-    this.#stage({ kind: ForwardChangeKind.FORGET, name: this.row.name });
+    const { name } = this.row;
+    // A later forward with this name has the same origin, so it must not find these rounds.
+    if (this.#replica.modules.view(KAFKA_ROUNDS).get(name).revision > 0)
+      this.stage(KAFKA_ROUNDS, { kind: KafkaChangeKind.FORGET, name });
+    this.#stage({ kind: ForwardChangeKind.FORGET, name });
     this.releaseSkipped();
     await this.#replica.modules.committed(this.#deadlineMs());
   }

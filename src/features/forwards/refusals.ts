@@ -8,6 +8,7 @@ import { REFUSALS_IN_A_ROW } from '../../wire/forwards/forward-states.ts';
 import type { ForwardSettings } from './settings.ts';
 
 const CHECK_SETTINGS = "Check the forward's signing key, client certificate, URL and format";
+const CHECK_TOPIC = "Check the topic's configs against the records' sizes, keys and times";
 
 export class RefusalRun {
   length = 0;
@@ -31,7 +32,7 @@ export class RefusalRun {
     return {
       message: `${refused}, which points at the settings`,
       quote: answer,
-      advice: `${CHECK_SETTINGS}, then send the dead letters again with ${retry}`,
+      advice: `${this.#settings.kafka ? CHECK_TOPIC : CHECK_SETTINGS}, then send the dead letters again with ${retry}`,
     };
   }
 

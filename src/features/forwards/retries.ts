@@ -8,7 +8,7 @@ export const PAUSE_MS_MAX = 30_000;
 /** Clients that wait for a forward can cut its backoff short at most once in this interval. */
 const CUT_EVERY_MS = 5_000;
 /** A wrong `Retry-After` must not stop a forward for days. */
-const RETRY_AFTER_MS_MAX = 3_600_000;
+export const RETRY_AFTER_MS_MAX = 3_600_000;
 const MESSAGE_LENGTH_MAX = 600;
 /**
  * The minimum interval between log lines for the same failure. The next constant applies to different
@@ -169,10 +169,17 @@ export class Backoff {
     const nowMs = this.#clockMs();
     // Parallel requests fail together, and count as one attempt.
     if (nowMs >= this.#ownUntilMs) this.#ownUntilMs = nowMs + pauseMs(++this.#failures, this.#random);
-    const askedMs = Math.min(failure.pauseMsMin ?? 0, RETRY_AFTER_MS_MAX);
-    this.#askedUntilMs = Math.max(this.#askedUntilMs, nowMs + askedMs);
+    this.pause(failure.pauseMsMin ?? 0);
     this.failure = failure;
     this.#log.note(failure);
+  }
+
+  /** Starts a pause that the upstream has asked for. */
+  pause(askedMs: number): void {
+    this.#askedUntilMs = Math.max(
+      this.#askedUntilMs,
+      this.#clockMs() + Math.min(askedMs, RETRY_AFTER_MS_MAX),
+    );
   }
 
   /** Clears the failure. A pause that has already started is not shortened. */

@@ -14,9 +14,8 @@ import { ProtocolError } from '../../wire/errors.ts';
 import { Durability } from '../../wire/ops.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { Alarm } from './alarm.ts';
-import { warnOfPossibleDoubles } from './chains.ts';
 import { DeadLetters } from './dead-letters/dead-letters.ts';
-import { HttpSender } from './http-target/http-sender.ts';
+import { driverFor, type TargetDriver } from './drivers.ts';
 import { RateLimit } from './pacing.ts';
 import { ForwardPosition } from './position.ts';
 import type { LetterExpiry } from '../dead-letters/expiry.ts';
@@ -27,14 +26,11 @@ import { lowestQueued, queuedCount } from './redrive/state.ts';
 import { RefusalRun } from './refusals.ts';
 import { Backoff, FailureLog, ForwardError } from './retries.ts';
 import type { Failure } from './retries.ts';
-import { RunAhead } from './http-target/run-ahead.ts';
-import type { Idle, Sender, SenderParts } from './sender.ts';
+import type { Idle, SenderParts } from './sender.ts';
 import type { ForwardSettings } from './settings.ts';
-import { SidelogSender } from './sidelog-target/sidelog-sender.ts';
-import { TargetWatch } from './sidelog-target/target-watch.ts';
+import type { TargetWatch } from './sidelog-target/target-watch.ts';
 import { holdForRename } from './status/orphans.ts';
 import type { Forward } from './upstream.ts';
-import { UpstreamCheck } from './sidelog-target/upstream-check.ts';
 import { letterExpiryOf } from './redrive/expiry.ts';
 
 /**
@@ -65,17 +61,12 @@ export class Runner {
   readonly failures: FailureLog;
   readonly refusals: RefusalRun;
   readonly letters: DeadLetters;
-  /** Null for an HTTP endpoint. */
-  readonly target: TargetWatch | null = null;
   readonly #replica: LogReplica;
   readonly #ports: RunnerPorts;
   readonly #parts: SenderParts;
   readonly #position: ForwardPosition;
   readonly #alarm: Alarm;
-  readonly #sender: Sender;
-  /** Null for an HTTP endpoint, which cannot be asked which records it has. */
-  readonly #check: UpstreamCheck | null = null;
-  readonly #runAhead: RunAhead | null = null;
+  readonly #driver: TargetDriver;
   readonly #upstreamBackoff: Backoff;
   /** The backoff for failed reads, commits and dead-letter writes. */
   readonly #localBackoff: Backoff;
@@ -118,15 +109,13 @@ export class Runner {
       wake: () => this.#alarm.ring(),
       maySend: () => this.#isCurrent && !this.#isFinishing,
     };
-    if (upstream.kind === 'http') {
-      this.#sender = new HttpSender(this.#parts, upstream);
-      if (replica.context.offsite?.holdsAcks === true) this.#runAhead = new RunAhead(replica);
-    } else {
-      this.#check = new UpstreamCheck(deadlines, clockMs);
-      this.target = new TargetWatch(settings, replica, ports);
-      this.#sender = new SidelogSender(this.#parts, upstream, this.#check, this.target);
-    }
+    this.#driver = driverFor(upstream, this.#parts, ports);
     this.#loop = this.#run();
+  }
+
+  /** Undefined unless the target may be a log of this cluster. */
+  get target(): TargetWatch | undefined {
+    return this.#driver.watch;
   }
 
   /** Why the forward is not making progress, or null if the last attempts succeeded. */
@@ -178,10 +167,10 @@ export class Runner {
    * monotonic time of the last successful check, or with Infinity if there is nothing to verify.
    */
   async checkUpstream(): Promise<number> {
-    const check = this.#check;
+    const { check } = this.#driver;
     const row = this.#replica.state.modules.of(FORWARDS).get(this.forward.settings.name);
     const { confirmed = 0, position = 0 } = row ?? {};
-    if (check === null || confirmed === 0) return Infinity;
+    if (check === undefined || confirmed === 0) return Infinity;
     if (position < this.#replica.committedEnd) return check.passedAtMs;
     check.isWanted = true;
     this.#alarm.ring();
@@ -212,7 +201,7 @@ export class Runner {
   #wake(): void {
     this.#alarm.ring();
     if (this.#hasBegun && this.#isCurrent && queuedCount(this.#position.redrive) > 0) {
-      this.#redriver ??= new Redriver(this.#parts, this.forward.upstream, this.#ports);
+      this.#redriver ??= new Redriver(this.#parts, this.#driver.letterSender, this.#ports);
     }
     this.#redriver?.wake();
   }
@@ -250,8 +239,9 @@ export class Runner {
   async #step(): Promise<boolean> {
     const position = this.#position;
     position.create();
-    const row = this.#runAhead?.allows(position.row) ? position.row : await position.committed();
-    if (this.#isStopped || (this.#isFinishing && (!this.#sender.isBusy || row.dying !== null))) return false;
+    const { sender, runAhead } = this.#driver;
+    const row = runAhead?.allows(position.row) ? position.row : await position.committed();
+    if (this.#isStopped || (this.#isFinishing && (!sender.isBusy || row.dying !== null))) return false;
     if (!this.#hasBegun) this.#begin(row);
     // An administrator's change may have been staged during the await above.
     if (!position.isAt(row)) return true;
@@ -259,7 +249,7 @@ export class Runner {
     let idle: Idle | null = null;
     try {
       if (row.dying !== null) await this.letters.write();
-      else idle = await this.#sender.step(row);
+      else idle = await sender.step(row);
     } catch (error) {
       if (!(error instanceof UnreadableError)) throw error;
       position.lose(row, error.next, error.message);
@@ -277,7 +267,7 @@ export class Runner {
     }
     const renameHold = holdForRename(row, this.#orphans, this.#replica.logStart);
     if (renameHold !== null) throw new ForwardError('held', renameHold);
-    if (this.#check === null) warnOfPossibleDoubles(this.#parts, row);
+    this.#driver.begin?.(row);
     this.#hasBegun = true;
     this.#wake();
   }

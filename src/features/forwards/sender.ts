@@ -1,4 +1,4 @@
-// The interface between the two kinds of sender and the loop that drives them (runner.ts). Types only.
+// The interface between the senders of each kind of target and the loop that drives them (runner.ts). Types only.
 import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { RateLimit } from './pacing.ts';

@@ -1,5 +1,6 @@
 // What the engine needs to know about one forward. Addresses, certificates and secrets stay with its upstream
 // (upstream.ts), so the engine has nothing secret that it could show.
+import type { Partitioner } from '../../replica/modules/forwards/kafka-rounds.ts';
 import type { SpoolSettings } from '../../wire/forwards/spooled.ts';
 
 export interface ForwardSettings {
@@ -35,6 +36,16 @@ export interface ForwardSettings {
   readonly spool?: SpoolSettings | undefined;
   /** Records are stamped with this node's name and their append time (wire/forwards/stamps.ts). */
   readonly stamps?: boolean | undefined;
+  /** Present if the target is a topic of Kafka. */
+  readonly kafka?: KafkaSettings | undefined;
+}
+
+export interface KafkaSettings {
+  readonly partitioner: keyof typeof Partitioner;
+  readonly isIdempotent: boolean;
+  /** True if no timestamp is replaced, even if Kafka would then refuse the record or delete it at once. */
+  readonly keepsTimes: boolean;
+  readonly timeoutMs: number;
 }
 
 export const REFUSAL_POLICIES = ['dead-letter', 'hold'] as const;

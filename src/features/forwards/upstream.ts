@@ -4,6 +4,9 @@
 // Every call settles within the upstream's timeout. A rejection means that there was no response, and is
 // retried forever. Its message is shown in status and in the server's log, so it must not contain a secret.
 import type { Logs } from '../../wire/session/logs.ts';
+import type { TargetDriver } from './drivers.ts';
+import type { RunnerPorts } from './runner.ts';
+import type { SenderParts } from './sender.ts';
 import type { ForwardSettings } from './settings.ts';
 import type { Writer } from '../../wire/bytes.ts';
 import type { Op } from '../../wire/ops.ts';
@@ -122,7 +125,15 @@ export interface SidelogUpstream {
   close(): void;
 }
 
-export type Upstream = HttpUpstream | SidelogUpstream;
+/** It brings its own senders (kafka-target/), so that only a node with such a forward loads them. */
+export interface KafkaUpstream {
+  readonly kind: 'kafka';
+  createDriver(parts: SenderParts, ports: RunnerPorts): TargetDriver;
+  /** Rejects all in-flight requests. Called once, at shutdown. */
+  close(): void;
+}
+
+export type Upstream = HttpUpstream | SidelogUpstream | KafkaUpstream;
 
 /** One forward, as passed to the engine. */
 export interface Forward {

@@ -32,6 +32,7 @@ import { DESCRIBED_READERS } from './described-readers.ts';
 import { LIFTED_FENCE } from './lifted-fence.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
 import { FORWARD_GAPS } from './forwards/gaps.ts';
+import { KAFKA_ROUNDS } from './forwards/kafka-rounds.ts';
 import { ORIGINS } from './forwards/origins.ts';
 import { RECORD_AGES } from './record-ages.ts';
 import { SCHEDULE } from './schedules/schedule.ts';
@@ -74,6 +75,7 @@ export const MODULES: readonly AnyModule[] = [
   MIRROR_ID,
   DESCRIBED_READERS,
   MIRROR_POSITIONS,
+  KAFKA_ROUNDS,
 ];
 
 const SECTION_HEAD_SIZE = 5;

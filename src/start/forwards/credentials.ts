@@ -6,13 +6,15 @@ import { excerpt } from '../../text/lines.ts';
 import { isLoopback } from '../../text/units.ts';
 import { findTlsFiles } from '../../tls/folder.ts';
 import type { HttpCredentials, HttpRoute } from '../../features/forwards/targets/http.ts';
+import type { SaslLogin } from '../../features/forwards/targets/kafka/sasl.ts';
 import { hostOf } from '../../outbound/dial.ts';
 import { basicLoginOf, type Environment } from '../../outbound/proxy.ts';
-import type { FileKey, ConnectionOptions } from './options.ts';
+import type { FileKey, ConnectionOptions, ForwardOptions } from './options.ts';
 import { chooseProxy } from './proxy.ts';
 import {
   parseCertificates,
   parseHeaders,
+  parsePassword,
   parsePrivateKey,
   parseSigningKeys,
   parseToken,
@@ -41,6 +43,13 @@ function derived<T>(inputs: readonly Reread<unknown>[], make: () => T): Reread<T
 
 export function tokenOf({ files }: ConnectionOptions): Reread<string | undefined> {
   return optional('tokenFile', files.tokenFile, parseToken);
+}
+
+/** Returns null for a forward without SASL. */
+export function saslLoginOf({ sasl, files }: ForwardOptions): Reread<SaslLogin> | null {
+  if (sasl === null) return null;
+  const password = reread('saslPasswordFile', files.saslPasswordFile!, parsePassword);
+  return derived([password], () => ({ ...sasl, password: password() }));
 }
 
 export function tlsOf({ files, servername }: ConnectionOptions): Reread<TlsOptions> {

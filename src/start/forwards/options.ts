@@ -7,10 +7,12 @@ import {
   FORWARD_DEFAULTS,
   FORWARD_PARALLEL_MAX,
   type ForwardSettings,
+  type KafkaSettings,
   REFUSAL_POLICIES,
 } from '../../features/forwards/settings.ts';
 import { exactDuration, isLoopback, parseDuration } from '../../text/units.ts';
 import { JOIN_FORMATS, type JoinFormat } from '../../features/forwards/targets/http-body.ts';
+import type { SaslLogin } from '../../features/forwards/targets/kafka/sasl.ts';
 import { canBeKept, SPOOL_STATUSES, type SpoolSettings } from '../../wire/forwards/spooled.ts';
 import type { GivenForward, Syntax } from './given.ts';
 import { type KeyWith, keysWith } from './keys.ts';
@@ -33,6 +35,9 @@ export type FileKey = KeyWith<'file'>;
 const FILE_KEYS = keysWith('file');
 const TLS_KEYS = keysWith('tls');
 const HTTP_KEYS = keysWith('httpOnly');
+const KAFKA_KEYS = keysWith('kafkaOnly');
+const SASL_KEYS = ['saslMechanism', 'saslUser', 'saslPasswordFile'] as const;
+const SASL_MECHANISMS = ['plain', 'scram-sha-256', 'scram-sha-512'] as const;
 const UNUSED_IF_LOCAL = [...TLS_KEYS, 'tokenFile', 'allowPlaintext', 'timeout', 'budget'] as const;
 
 /** The settings that forwards and pushes share. */
@@ -56,6 +61,10 @@ export interface ForwardOptions extends ConnectionOptions {
   readonly target: Target;
   readonly timeoutMs: number;
   readonly join: JoinFormat | null;
+  /** The password is in `files`. */
+  readonly sasl: Omit<SaslLogin, 'password'> | null;
+  /** True if batches for Kafka are compressed with gzip. */
+  readonly isCompressed: boolean;
 }
 
 export function checkedForward(given: GivenForward): ForwardOptions {
@@ -63,11 +72,16 @@ export function checkedForward(given: GivenForward): ForwardOptions {
   const { name } = given;
   const target = targetOf(values);
   const format = values.choice('join', 'lines, array or concat', JOIN_FORMATS) ?? null;
+  const duration = `a duration with its unit, 100ms to ${exactDuration(TIMEOUT_MS_MAX)}`;
+  const timeoutMs =
+    values.read('timeout', duration, (text) => within(parseDuration(text), 100, TIMEOUT_MS_MAX)) ??
+    FORWARD_TIMEOUT_MS_DEFAULT;
   const settings: ForwardSettings = {
     name,
     log: values.log('log') ?? name,
     target: target.shown,
-    ...(target.kind === 'http' ? {} : { targetLog: target.log, isLocal: target.kind === 'local' }),
+    ...('log' in target && { targetLog: target.log, isLocal: target.kind === 'local' }),
+    ...(target.kind === 'kafka' && { kafka: kafkaSettingsOf(values, timeoutMs) }),
     deadLetterLog: values.log('deadLetterLog') ?? defaultDeadLetterLog(name),
     budgetBytes: values.size('budget', MIB) ?? FORWARD_DEFAULTS.budgetBytes,
     ...(values.has('budget') && { isBudgetGiven: true }),
@@ -79,16 +93,39 @@ export function checkedForward(given: GivenForward): ForwardOptions {
     ...whatIsSent(values),
   };
   checkTogether(values, target, settings);
-  const duration = `a duration with its unit, 100ms to ${exactDuration(TIMEOUT_MS_MAX)}`;
-  const timeoutMs = values.read('timeout', duration, (text) =>
-    within(parseDuration(text), 100, TIMEOUT_MS_MAX),
-  );
   return {
     ...checkedConnection(values, target),
     settings,
     target,
-    timeoutMs: timeoutMs ?? FORWARD_TIMEOUT_MS_DEFAULT,
+    timeoutMs,
     join: format,
+    sasl: saslOf(values),
+    isCompressed: values.choice('compression', 'none or gzip', ['none', 'gzip']) === 'gzip',
+  };
+}
+
+function kafkaSettingsOf(values: Values, timeoutMs: number): KafkaSettings {
+  const partitioners = "murmur2, as in Java's client, or crc32, as in librdkafka";
+  return {
+    partitioner: values.choice('partitioner', partitioners, ['murmur2', 'crc32']) ?? 'murmur2',
+    isIdempotent: !values.has('idempotence') || values.flag('idempotence'),
+    keepsTimes: values.flag('keepTimes'),
+    timeoutMs,
+  };
+}
+
+function saslOf(values: Values): ForwardOptions['sasl'] {
+  const given = SASL_KEYS.find((key) => values.has(key));
+  if (given === undefined) return null;
+  const mechanisms = 'plain, scram-sha-256 or scram-sha-512';
+  if (!SASL_KEYS.every((key) => values.has(key)))
+    throw values.fault(
+      given,
+      `saslMechanism (${mechanisms}), saslUser and saslPasswordFile must be set together`,
+    );
+  return {
+    mechanism: values.choice('saslMechanism', mechanisms, SASL_MECHANISMS)!,
+    user: values.text('saslUser', 'a user name', /^[^\p{Cc}]{1,1000}$/u)!,
   };
 }
 
@@ -178,6 +215,15 @@ function checkTogether(values: Values, target: Target, settings: ForwardSettings
   if (target.kind !== 'http') {
     const key = settings.parallel > 1 ? 'parallel' : HTTP_KEYS.find((each) => values.has(each));
     if (key !== undefined) throw values.fault(key, `${key} is for HTTP targets only; leave it out`);
+  }
+  if (target.kind !== 'kafka') {
+    const key = KAFKA_KEYS.find((each) => values.has(each));
+    if (key !== undefined) throw values.fault(key, `${key} is for Kafka targets only; leave it out`);
+  } else if (values.has('tokenFile')) {
+    throw values.fault(
+      'tokenFile',
+      'Kafka accepts no token; set saslMechanism, saslUser and saslPasswordFile',
+    );
   }
   const limit = settings.joinRecords > 1 ? 'joinRecords' : 'joinBytes';
   if (values.has(limit) && !values.has('join')) {

@@ -138,6 +138,14 @@ export function parseToken(text: string): string {
   throw new RangeError(`line ${first.number}: expected only the token, without spaces`);
 }
 
+/** A password may contain spaces, quotes and `#`, so only the end of its line is removed. */
+export function parsePassword(text: string): string {
+  const password = text.replace(/[\r\n]+$/, '');
+  if (password === '') throw new RangeError('it is empty; expected a password');
+  if (!/\p{Cc}/u.test(password) && password.length <= HEADERS_SIZE_MAX) return password;
+  throw new RangeError('expected only the password, on one line');
+}
+
 /** Parses one key per line, in the Standard Webhooks format: `whsec_` followed by base64. */
 export function parseSigningKeys(text: string): Buffer[] {
   const keys: Buffer[] = [];

@@ -4,7 +4,11 @@ import { type Address, formatAddress } from '../../text/units.ts';
 import { hostOf, portOf } from '../../outbound/dial.ts';
 
 const SIDELOG_PORT = 8400;
-const SCHEMES = 'a URL that begins with https://, http:// or sidelog://, or local://LOG';
+const KAFKA_PORT = 9092;
+const KAFKA_FORM = 'kafka://HOST:PORT[,HOST:PORT]/TOPIC';
+const SIDELOG_FORM = 'sidelog://HOST:PORT[,HOST:PORT]/LOG';
+const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
+const SCHEMES = 'a URL that begins with https://, http://, kafka:// or sidelog://, or local://LOG';
 const HOST_NAME = /^[a-z0-9_]([a-z0-9_.-]{0,252})$/i;
 export const LOG_NAME = /^[\w-][\w.-]{0,199}$/;
 
@@ -15,14 +19,16 @@ interface Common {
 }
 
 export type HttpTarget = Common & { readonly kind: 'http'; readonly url: URL };
+export type KafkaTarget = Common & { readonly kind: 'kafka'; readonly topic: string };
 /** A `local` target is a log of this server or cluster, and has no addresses. */
-export type Target = HttpTarget | (Common & { readonly kind: 'sidelog' | 'local'; readonly log: string });
+export type Target =
+  HttpTarget | KafkaTarget | (Common & { readonly kind: 'sidelog' | 'local'; readonly log: string });
 
-/** `name` is the default log for a sidelog URL without one. Throws RangeError. */
+/** `name` is the default log or topic for a URL without one. Throws RangeError. */
 export function parseTarget(text: string, name: string): Target {
   const match = /^([a-z]+):\/\/(.*)$/is.exec(text);
   const scheme = match?.[1]?.toLowerCase() ?? '';
-  if (match === null || !['https', 'http', 'sidelog', 'local'].includes(scheme)) {
+  if (match === null || !['https', 'http', 'sidelog', 'kafka', 'local'].includes(scheme)) {
     throw new RangeError(`the target is not accepted; expected ${SCHEMES}`);
   }
   const rest = match[2]!;
@@ -32,6 +38,7 @@ export function parseTarget(text: string, name: string): Target {
   }
   if (rest.includes('#')) throw new RangeError('the URL has a #; write it as %23');
   if (scheme === 'local') return localTarget(rest);
+  if (scheme === 'kafka') return kafkaTarget(rest, name);
   return scheme === 'sidelog' ? sidelogTarget(rest, name) : httpTarget(text, rest);
 }
 
@@ -60,7 +67,7 @@ function sidelogTarget(rest: string, name: string): Target {
   if (more.length > 0 || !LOG_NAME.test(log)) {
     throw new RangeError('the path of a sidelog URL is the name of a log; expected sidelog://HOST:PORT/LOG');
   }
-  const addresses = hosts.split(',').map(addressOf);
+  const addresses = hosts.split(',').map((host) => addressOf(host, SIDELOG_PORT, SIDELOG_FORM));
   return {
     kind: 'sidelog',
     log,
@@ -69,17 +76,37 @@ function sidelogTarget(rest: string, name: string): Target {
   };
 }
 
+function kafkaTarget(rest: string, name: string): Target {
+  if (/[@?]/.test(rest)) {
+    throw new RangeError(
+      "a Kafka URL takes no user, password or query; set the forward's saslUser and saslPasswordFile",
+    );
+  }
+  const [hosts = '', written = '', ...more] = rest.replace(/\/$/, '').split('/');
+  const topic = written || name;
+  if (more.length > 0 || !TOPIC_NAME.test(topic)) {
+    throw new RangeError(`the path of a Kafka URL is the name of a topic; expected ${KAFKA_FORM}`);
+  }
+  const addresses = hosts.split(',').map((host) => addressOf(host, KAFKA_PORT, KAFKA_FORM));
+  return {
+    kind: 'kafka',
+    topic,
+    addresses,
+    shown: `kafka://${addresses.map(formatAddress).join()}/${topic}`,
+  };
+}
+
 function localTarget(log: string): Target {
   if (LOG_NAME.test(log)) return { kind: 'local', log, addresses: [], shown: `local://${log}` };
   throw new RangeError('a local URL must name one log, without a host; expected local://LOG');
 }
 
-function addressOf(text: string): Address {
+function addressOf(text: string, defaultPort: number, form: string): Address {
   const match = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text);
   const host = match?.[1] ?? match?.[2] ?? '';
-  const port = Number(match?.[3] ?? SIDELOG_PORT);
+  const port = Number(match?.[3] ?? defaultPort);
   if (isHost(host) && port >= 1 && port <= 65_535) return { host, port };
-  throw new RangeError('the URL has no valid host and port; expected sidelog://HOST:PORT[,HOST:PORT]/LOG');
+  throw new RangeError(`the URL has no valid host and port; expected ${form}`);
 }
 
 function isHost(host: string): boolean {

@@ -41,3 +41,6 @@ export function compactedTargetAlert({ name, log, compactedTarget, deadWaiting, 
       : `, then run "sidelog forward discard-dead ${name} --all". Retrying a dead letter can overwrite a newer value`;
   return `${problem}, so its table may be wrong: ${rewrite}${discard}`;
 }
+
+/** The statistics of a forward that release 0.10 does not send. */
+export const LATER_STATISTICS = { possiblyRepeated: 0, retimed: 0 } as const;

@@ -10,9 +10,26 @@ import { SettingError, type Settings } from '../../start/config.ts';
 import { httpRouteOf, tlsOf, tokenOf } from '../../start/forwards/credentials.ts';
 import { checkedForward, type ForwardOptions } from '../../start/forwards/options.ts';
 import { chooseProxy } from '../../start/forwards/proxy.ts';
+import type { buildKafkaUpstream } from './kafka.ts';
 
-/** Throws SettingError. */
-export function forwardsOf(settings: Settings, environment: Environment = process.env): Forward[] {
+type KafkaBuilder = typeof buildKafkaUpstream;
+
+/** Loads the code that the targets need, and builds the forwards. Rejects with SettingError. */
+export async function loadForwards(settings: Settings): Promise<Forward[]> {
+  const needsKafka = settings.forward.some((given) => checkedForward(given).target.kind === 'kafka');
+  return forwardsOf(
+    settings,
+    process.env,
+    needsKafka ? (await import('./kafka.ts')).buildKafkaUpstream : null,
+  );
+}
+
+/** `buildKafka` must be given if a target is Kafka. Throws SettingError. */
+export function forwardsOf(
+  settings: Settings,
+  environment: Environment = process.env,
+  buildKafka: KafkaBuilder | null = null,
+): Forward[] {
   const all = settings.forward.map(checkedForward);
   return all.map((options) => {
     try {
@@ -20,7 +37,7 @@ export function forwardsOf(settings: Settings, environment: Environment = proces
       checkSpoolStatus(options, all);
       checkLoop(options, all, settings);
       const tls = tlsOf(options);
-      const upstream = upstreamOf(options, tls, settings.nodeName, environment);
+      const upstream = upstreamOf(options, tls, settings.nodeName, environment, buildKafka);
       const certificate = options.usesTls && tls().cert !== undefined ? () => String(tls().cert) : undefined;
       return { settings: options.settings, upstream, certificate };
     } catch (error) {
@@ -34,6 +51,7 @@ function upstreamOf(
   tls: ReturnType<typeof tlsOf>,
   nodeName: string,
   environment: Environment,
+  buildKafka: KafkaBuilder | null,
 ): Upstream {
   const { settings, target, timeoutMs, join, contentType, usesTls } = options;
   if (target.kind === 'http') {
@@ -43,6 +61,7 @@ function upstreamOf(
     return new NodeHttpUpstream({ ...route, timeoutMs, join, contentType, spool, stamp, deadStatuses });
   }
   if (target.kind === 'local') return new LocalUpstream(target.log);
+  if (target.kind === 'kafka') return buildKafka!(options, target, tls);
   const { connectNote } = chooseProxy(target, options.proxy, environment);
   const token = tokenOf(options);
   const address = target.addresses.map(formatAddress);
@@ -95,6 +114,7 @@ function checkLoop(first: ForwardOptions, all: readonly ForwardOptions[], settin
 function ownLogOf({ target }: ForwardOptions, settings: Settings): string | null {
   if (target.kind === 'local') return target.log;
   if (!target.addresses.some((address) => isOwn(address, settings))) return null;
+  if (target.kind === 'kafka') return target.topic;
   if (target.kind !== 'http') return target.log;
   return /^\/v1\/(?:spool|stream|logs)\/([^/]+)/.exec(target.url.pathname)?.[1] ?? null;
 }

@@ -16,7 +16,7 @@ import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { NodeService } from '../../serve/service.ts';
 import { SettingError, type Settings } from '../../start/config.ts';
 import { attachForwards } from '../forwarding.ts';
-import { forwardsOf } from '../forwards/build.ts';
+import { loadForwards } from '../forwards/build.ts';
 import { Turn } from '../../tls/turn.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { bucketPorts, type ClosableStore, INTERVAL_MS } from '../bucket.ts';
@@ -123,6 +123,7 @@ export class Adopted implements AdoptedNode {
       createDefault: false,
       ballastBytes: 0,
     };
+    const configured = await loadForwards(settings);
     const { defer } = new Turn();
     const node = await Node.start(
       {
@@ -137,7 +138,6 @@ export class Adopted implements AdoptedNode {
     this.#node = node;
     owner.attach(node);
     const service = new NodeService(node, { cluster: config });
-    const configured = forwardsOf(settings);
     this.#forwards = await attachForwards(node, service, configured).catch((error: unknown) => {
       // `attachForwards` has already stopped the node.
       this.#node = null;

@@ -13,10 +13,9 @@ import { detailsOf, type OwnLetter, letterWithRecord } from '../dead-letters/let
 import { Backoff, type Failure } from '../retries.ts';
 import type { RunnerPorts } from '../runner.ts';
 import type { SenderParts } from '../sender.ts';
-import type { Upstream } from '../upstream.ts';
 import { LetterLog } from './letter-log.ts';
 import { only } from './ranges.ts';
-import { type LetterSender, letterSenderFor } from './senders.ts';
+import type { LetterSender } from './senders.ts';
 import * as rules from './state.ts';
 
 /** The maximum number of dead-letter log offsets that one step examines. */
@@ -29,19 +28,17 @@ export class Redriver {
   readonly #parts: SenderParts;
   readonly #ports: RunnerPorts;
   readonly #sender: LetterSender;
-  readonly #parallel: number;
   readonly #alarm: Alarm;
   /** Outcomes that have not been applied to the state yet, keyed by dead letter offset. */
   readonly #outcomes = new Map<number, Outcome>();
   #log: LetterLog | null = null;
   #isRunning = false;
 
-  constructor(parts: SenderParts, upstream: Upstream, ports: RunnerPorts) {
+  constructor(parts: SenderParts, sender: LetterSender, ports: RunnerPorts) {
     this.backoff = new Backoff(parts.failures, parts.clockMs, ports.random);
     this.#parts = parts;
     this.#ports = ports;
-    this.#sender = letterSenderFor(parts, upstream);
-    this.#parallel = upstream.kind === 'http' ? parts.settings.parallel : 1;
+    this.#sender = sender;
     this.#alarm = new Alarm(ports.deadlines);
   }
 
@@ -132,7 +129,7 @@ export class Redriver {
     const { owner } = position;
     const kind = owner.state.partial.queued.length > 0 ? 'partial' : 'ordinary';
     const { from = 0, to = 0 } = owner.state[kind].queued[0] ?? {};
-    const countMax = this.backoff.failure === null ? this.#parallel : 1;
+    const countMax = this.backoff.failure === null ? this.#sender.parallel : 1;
     const letters: OwnLetter[] = [];
     const passed: Range[] = [];
     const damaged: Range[] = [];

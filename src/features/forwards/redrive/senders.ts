@@ -1,4 +1,4 @@
-// Sends the record of one dead letter to either kind of upstream.
+// Sends the record of one dead letter to an HTTP endpoint or another sidelog.
 import { BatchBuilder } from '../../../wire/batch.ts';
 import { Reader, Writer } from '../../../wire/bytes.ts';
 import { ProtocolError, tryOr } from '../../../wire/errors.ts';
@@ -7,10 +7,12 @@ import { DELIVERED, deliver, type Outcome, rejected, unanswered } from '../http-
 import { deliveryOf } from '../http-target/http-sender.ts';
 import type { OwnLetter } from '../dead-letters/letter-format.ts';
 import type { SenderParts } from '../sender.ts';
-import type { HttpUpstream, SidelogUpstream, Upstream, UpstreamCursor } from '../upstream.ts';
+import type { HttpUpstream, SidelogUpstream, UpstreamCursor } from '../upstream.ts';
 
 /** Both methods reject with ProtocolError once the term is over. */
 export interface LetterSender {
+  /** The maximum number of dead letters in flight. */
+  readonly parallel: number;
   /**
    * Returns the last dead letter that the upstream is known to have received. It must be settled before
    * another is sent.
@@ -19,18 +21,13 @@ export interface LetterSender {
   send(letter: OwnLetter): Promise<Outcome>;
 }
 
-export function letterSenderFor(parts: SenderParts, upstream: Upstream): LetterSender {
-  return upstream.kind === 'http'
-    ? httpLetterSender(parts, upstream)
-    : new SidelogLetterSender(parts, upstream);
-}
-
 /** Delivers at least once, with the record's original idempotency key. */
-function httpLetterSender(
+export function httpLetterSender(
   { position, replica, settings }: SenderParts,
   upstream: HttpUpstream,
 ): LetterSender {
   return {
+    parallel: settings.parallel,
     lastSent: () => Promise.resolve(null),
     send({ record, idempotencyKey: key }) {
       return deliver(
@@ -48,7 +45,8 @@ const CHECK_SIZE = 16;
  * Delivers exactly once, using a separate cursor that counts dead letters. The cursor's check identifies the
  * last one sent.
  */
-class SidelogLetterSender implements LetterSender {
+export class SidelogLetterSender implements LetterSender {
+  readonly parallel = 1;
   readonly #parts: SenderParts;
   readonly #upstream: SidelogUpstream;
   /** The cursor that the next append expects, or an Error if the upstream could not be queried. */

@@ -1,5 +1,6 @@
 // Builds the status of a forward from its committed row and the state of its runner.
 import { FORWARDS, type ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
+import { KAFKA_ROUNDS } from '../../../replica/modules/forwards/kafka-rounds.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { inheritedSources } from '../../../serve/permissions/sources.ts';
 import type { ForwardState, ForwardStatus } from '../../../wire/forwards/described-forwards.ts';
@@ -63,6 +64,8 @@ export function bareStatus(
     resending: 0,
     resent: 0,
     refusalsInARow: 0,
+    possiblyRepeated: 0,
+    retimed: 0,
     fullError: '',
   };
 }
@@ -82,6 +85,7 @@ export function leaderStatus(facts: LeaderFacts): QuotingStatus {
   const { name, position, sent, dead, lost, discarded } = row;
   const redrive = replica.state.modules.of(FORWARDS).redriveOf(name);
   const resending = queuedCount(redrive);
+  const { possiblyRepeated, retimed } = replica.state.modules.of(KAFKA_ROUNDS).get(name);
   const [state, why] = stateOf(facts, resending);
   const sources = why.quote ? inheritedSources(replica) : [];
   const names = settings ?? { name, log: replica.name };
@@ -108,6 +112,8 @@ export function leaderStatus(facts: LeaderFacts): QuotingStatus {
     resending,
     resent: redrive.resent,
     refusalsInARow: runner?.refusals.length ?? 0,
+    possiblyRepeated,
+    retimed,
     fullError: why.quote ? describeFailure(why) : '',
     ...(sources.length > 0 && { sources }),
   };

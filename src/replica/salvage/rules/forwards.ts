@@ -13,6 +13,7 @@ import {
   salvagedSeries,
 } from '../../modules/forwards/forwards.ts';
 import { FORWARD_GAPS, type Gap, storedGap } from '../../modules/forwards/gaps.ts';
+import { KAFKA_ROUNDS, KafkaChangeKind, recordsAhead } from '../../modules/forwards/kafka-rounds.ts';
 import type { AnyModule } from '../../modules/module.ts';
 import type { FeatureSalvage, LostRange, SalvageContext, SalvageRule } from '../rule.ts';
 
@@ -20,7 +21,7 @@ import type { FeatureSalvage, LostRange, SalvageContext, SalvageRule } from '../
 const ORIGIN_SUFFIX_LENGTH = 16;
 
 export const FORWARDS_RULE: SalvageRule = {
-  modules: [FORWARDS, FORWARD_GAPS],
+  modules: [FORWARDS, FORWARD_GAPS, KAFKA_ROUNDS],
   start: (context) => new ForwardSalvage(context),
 };
 
@@ -47,6 +48,7 @@ class ForwardSalvage implements FeatureSalvage {
     if (ahead !== null) {
       state.modules.replace(FORWARDS, ahead.modules.of(FORWARDS));
       state.modules.replace(FORWARD_GAPS, ahead.modules.of(FORWARD_GAPS));
+      state.modules.replace(KAFKA_ROUNDS, ahead.modules.of(KAFKA_ROUNDS));
     }
     const hasLostEnd = losses.some(({ isEnd }) => isEnd);
     const gaps: Gap[] = [];
@@ -60,6 +62,26 @@ class ForwardSalvage implements FeatureSalvage {
       this.#announce(row);
     }
     if (state.modules.has(FORWARD_GAPS)) state.modules.of(FORWARD_GAPS).apply({ gaps });
+    this.#discardRounds();
+  }
+
+  /** The loss may have changed the records of a round, and Kafka would drop other records under the same sequences. */
+  #discardRounds(): void {
+    const { modules } = this.#context.state;
+    const rounds = modules.of(KAFKA_ROUNDS);
+    for (const stored of rounds.list()) {
+      const { name, span, revision } = stored;
+      const position = modules.of(FORWARDS).get(name)?.position ?? 0;
+      const repeats = span === null ? 0 : recordsAhead(span, Math.max(span.start, position));
+      const possiblyRepeated = stored.possiblyRepeated + repeats;
+      const row = { ...stored, revision: revision + 1, possiblyRepeated, span: null, letter: null };
+      rounds.apply({ kind: KafkaChangeKind.PUT, row });
+      if (repeats > 0)
+        this.#context.announce(
+          'forwards',
+          `the forward ${name} may send ${repeats} records to Kafka a second time`,
+        );
+    }
   }
 
   /** Stores what the lost entries must have done for `change` to be valid. */

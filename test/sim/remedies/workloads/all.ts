@@ -2,7 +2,7 @@
 import type { Workload } from '../workload.ts';
 import { CronWorkload } from './crons.ts';
 import { FenceWorkload } from './fences.ts';
-import { HttpForwardWorkload, HubForwardWorkload } from './forwards.ts';
+import { HttpForwardWorkload, HubForwardWorkload, KafkaForwardWorkload } from './forwards.ts';
 import { JobWorkload } from './jobs.ts';
 import { MirrorWorkload } from './mirrors.ts';
 import { PositionWorkload } from './positions.ts';
@@ -27,6 +27,7 @@ export function allWorkloads(): Workload[] {
     new CronWorkload(),
     new HttpForwardWorkload(),
     new HubForwardWorkload(),
+    new KafkaForwardWorkload(),
     new MirrorWorkload('mirrored-log', false),
     new MirrorWorkload('mirrored-keys', true),
     new SoftPositionWorkload(),

@@ -1,15 +1,18 @@
-// Forwards to an HTTP endpoint and to the hub. Each has delivered records, dead letters and a backlog at the time of
+// Forwards to an HTTP endpoint, the hub and Kafka. Each has delivered records, dead letters and a backlog at the time of
 // the damage. Every intact record must arrive.
 import type { Forwards } from '../../../../src/features/forwards/forwards.ts';
+import { kafkaUpstream } from '../../../../src/features/forwards/kafka-target/upstream.ts';
 import { FORWARD_DEFAULTS } from '../../../../src/features/forwards/settings.ts';
 import type { Delivery, Forward, HttpAnswer, Upstream } from '../../../../src/features/forwards/upstream.ts';
 import { FORWARDS } from '../../../../src/replica/modules/forwards/forwards.ts';
 import { FORWARD_GAPS } from '../../../../src/replica/modules/forwards/gaps.ts';
+import { KAFKA_ROUNDS } from '../../../../src/replica/modules/forwards/kafka-rounds.ts';
 import type { AnyModule } from '../../../../src/replica/modules/module.ts';
 import { defaultDeadLetterLog } from '../../../../src/wire/dead-letter.ts';
 import type { ForwardStatus } from '../../../../src/wire/forwards/described-forwards.ts';
 import { HUB_LOG, HubUpstream } from '../../delivery/hub-upstream.ts';
 import { ADMIN } from '../../delivery/stage.ts';
+import { KAFKA_DEFAULTS, ModelClient, ModelKafka, NOT_SENT, responseOf } from '../../kafka-forward/model.ts';
 import type { SimNode } from '../../node/sim-node.ts';
 import type { Recorder } from '../recorder.ts';
 import { alter, append, countOf, create, readValues } from '../requests.ts';
@@ -73,7 +76,8 @@ abstract class ForwardWorkload implements Workload {
       const count = Math.min(countOf(received, value), this.#rewound.has(site) ? 1 : Infinity);
       facts.add(`the delivery count of ${value}`, count, {
         records: count === 0 && loss.hasRecord(value),
-        forwards: count > 1 && loss.hitsModule(FORWARDS),
+        forwards:
+          count > 1 && this.modules.some((module) => module !== FORWARD_GAPS && loss.hitsModule(module)),
       });
     }
   }
@@ -171,5 +175,39 @@ export class HubForwardWorkload extends ForwardWorkload {
     await hub.call((logs) => logs.delete({ log: HUB_LOG }));
     await create(hub, HUB_LOG);
     await super.deliver(recorder);
+  }
+}
+
+/** During the outage Kafka still describes the topic, so the damage finds a round in flight. */
+export class KafkaForwardWorkload extends ForwardWorkload {
+  readonly log = 'events';
+  readonly modules = [FORWARDS, KAFKA_ROUNDS];
+  readonly #clusters = new Map<RemedySite, ModelKafka>();
+
+  override forwardOn(site: RemedySite, node: SimNode): Forward {
+    const { settings, upstream } = super.forwardOn(site, node);
+    return { settings: { ...settings, kafka: KAFKA_DEFAULTS }, upstream };
+  }
+
+  protected createUpstream(site: RemedySite): Upstream {
+    const kafka = this.#clusterOf(site);
+    const client = new ModelClient(kafka);
+    client.respond = (_, append) => (this.isDown(site) ? NOT_SENT : responseOf(append()));
+    kafka.isInvalid = ({ value }) => this.rejects(site, this.values.indexOf(value!));
+    return kafkaUpstream(client);
+  }
+
+  protected async received(site: RemedySite): Promise<string[]> {
+    return this.#clusterOf(site).records.map(({ value }) => value!);
+  }
+
+  /** Each branch continues with a copy of the original cluster, which remembers its producers. */
+  #clusterOf(site: RemedySite): ModelKafka {
+    if (!this.#clusters.has(site)) {
+      const kafka = this.#clusters.get(this.original!)?.clone() ?? new ModelKafka(2, () => 0);
+      kafka.configs.set('message.timestamp.after.max.ms', String(Number.MAX_SAFE_INTEGER));
+      this.#clusters.set(site, kafka);
+    }
+    return this.#clusters.get(site)!;
   }
 }
