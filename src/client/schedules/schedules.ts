@@ -13,6 +13,7 @@ import { checkIdempotencyKey } from '../idempotency.ts';
 import { invoke } from '../invoke.ts';
 import type { Checks } from '../options.ts';
 import { checkBatch, checkName, checkOptions, LOG_UID, TIMER_MS_MAX, whole } from '../options.ts';
+import { DEBOUNCE, DebouncedCall } from './debounce.ts';
 import type {
   ScheduledRecord,
   ScheduleOptions,
@@ -44,6 +45,7 @@ export const SCHEDULE: Checks<ScheduleOptions> = {
   replace(field, value) {
     if (typeof value !== 'boolean') throw refused(field, value, 'true or false');
   },
+  debounce: (field, value) => void checkOptions(field, value as ScheduleOptions['debounce'], DEBOUNCE),
   fence: whole(),
   ...LOG_UID,
   timeoutMs: whole(1, TIMER_MS_MAX),
@@ -87,6 +89,7 @@ export class Schedules {
       idempotencyKey: key === undefined ? undefined : checkIdempotencyKey('idempotencyKey', key),
       fingerprint: untraced === null ? undefined : wire.fingerprintOfSchedule({ flags, time }, untraced),
       acceptsCanceled: key === undefined ? undefined : 1,
+      debounce: debounceOf(given),
       batch: NO_BYTES,
     };
     link.demandOpen();
@@ -175,6 +178,14 @@ function dueOf({ at, afterMs }: ScheduleOptions): wire.DueTime {
   if (at === undefined && afterMs !== undefined) return { afterMs };
   if (at !== undefined && afterMs === undefined) return { at: Number(at) };
   throw new TypeError('options must have either at or afterMs');
+}
+
+/** A task numbers its call itself, before it waits for validation or for the queue's creation. */
+function debounceOf({ debounce, afterMs, replace }: ScheduleOptions): wire.DebounceFields | undefined {
+  if (debounce === undefined) return undefined;
+  if (afterMs === undefined || replace)
+    throw new TypeError('options.debounce must be used with afterMs, and without replace');
+  return (debounce instanceof DebouncedCall ? debounce : new DebouncedCall(debounce, afterMs)).fields();
 }
 
 function recordOf({ record, ...facts }: wire.ScheduledRecord): ScheduledRecord {

@@ -21,12 +21,25 @@ export interface ScheduleOptions {
    * of them is already appended or in transit.
    */
   replace?: boolean | undefined;
+  /**
+   * With `afterMs` and one record: replaces the record that has the same debounce key, record key and `task` header,
+   * unless that record is due.
+   */
+  debounce?: ScheduleDebounce | undefined;
   /** The log's fence token. A different token rejects with FENCED. */
   fence?: number | undefined;
   /** The uid of the intended log, in hex. Default: the uid that this client has seen for the name. */
   logUid?: string | undefined;
   /** The timeout of the call, including retries. Default: the client's requestTimeoutMs. */
   timeoutMs?: number | undefined;
+}
+
+/** Merges a burst of scheduled records into the last one. */
+export interface ScheduleDebounce {
+  /** A key of 1 to 256 bytes. It is separate from idempotency keys. */
+  key: string;
+  /** The record is due at most this long after the first call of its burst. Default: no limit. */
+  maxWaitMs?: number | undefined;
 }
 
 /** The result of `client.schedule`. */
@@ -41,7 +54,7 @@ export interface ScheduleReceipt {
   readonly duplicate: boolean;
   /** True for a duplicate whose original was canceled. Nothing is scheduled; use `replace` or a new key. */
   readonly canceled: boolean;
-  /** True if `replace` canceled pending records. */
+  /** True if `replace` or `debounce` canceled pending records. */
   readonly replaced: boolean;
 }
 

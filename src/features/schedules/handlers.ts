@@ -12,10 +12,11 @@ import type { LogReplica } from '../../replica/replica.ts';
 import type { Client } from '../../serve/client.ts';
 import { type HandlerSteps, handler, type LogRequest, type Reply } from '../../serve/request.ts';
 import type { Handlers } from '../../serve/service.ts';
+import { batchCount } from '../../wire/batch.ts';
 import { Reader, Writer } from '../../wire/bytes.ts';
 import { ErrorCode, FieldError, invalidField, ProtocolError } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';
-import { NONE } from '../../wire/limits.ts';
+import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import type { LogOperation, Requester } from '../../wire/operation.ts';
 import * as ops from '../../wire/operations/schedules.ts';
 import type { Op } from '../../wire/ops.ts';
@@ -48,7 +49,7 @@ const pagesUnderWay = new WeakMap<Client, number>();
 
 export function scheduleHandlers(schedules: ScheduleService): Handlers {
   return {
-    ...clientHandler(schedules, ops.SCHEDULE, schedule, { validate: checkReplace }),
+    ...clientHandler(schedules, ops.SCHEDULE, schedule, { validate: checkSchedule }),
     ...clientHandler(schedules, ops.CANCEL_SCHEDULED, change),
     ...clientHandler(schedules, ops.RUN_SCHEDULED, change),
     ...clientHandler(schedules, ops.CANCEL_SCHEDULED_KEY, cancelByKey),
@@ -90,11 +91,27 @@ export function scheduleHandlers(schedules: ScheduleService): Handlers {
   };
 }
 
-function checkReplace({ fields, client }: LogRequest<wire.ScheduleRequest, wire.ScheduleResponse>): void {
+function checkSchedule({ fields, client }: LogRequest<wire.ScheduleRequest, wire.ScheduleResponse>): void {
+  if (fields.debounce !== undefined) checkDebounce(fields, fields.debounce);
   if (!wire.isReplace(fields)) return;
   if (client.session.lacksFeature?.(FEATURE.scheduleIds)) throw new FieldError('flags');
   if (fields.idempotencyKey !== undefined) return;
   throw invalidField('flags', 'replacing a scheduled record needs its idempotency key');
+}
+
+function checkDebounce(
+  { flags, time, batch }: wire.ScheduleRequest,
+  { maxWaitMs }: wire.DebounceFields,
+): void {
+  if (flags !== wire.SCHEDULE_AFTER)
+    throw invalidField('flags', 'a debounced record must have a delay, and neither a due time nor replace');
+  if (batch.length >= BATCH_HEADER_SIZE && batchCount(batch, 0) !== 1)
+    throw invalidField('debounce', `a debounced request must have one record, not ${batchCount(batch, 0)}`);
+  if (maxWaitMs !== NONE && maxWaitMs < time)
+    throw invalidField(
+      'debounce',
+      `the longest wait must be at least the delay of ${time} ms, not ${maxWaitMs} ms`,
+    );
 }
 
 function requireServer({ isServer }: Requester): void {

@@ -236,8 +236,10 @@ export class ScheduleJournal {
   #keyLeft(key: RequestKey, removal: Removal): void {
     // The idempotency key of a replaced record is still in use, because its replacement takes it over.
     if (removal === 'replaced') return;
-    const known = { ...key, isCanceled: removal === 'canceled' };
+    const known = { ...key, isCanceled: removal !== 'appended' };
     this.finishedKeys.add(known);
+    // Only requests with an absolute time use the kept keys, and a burst of calls would evict theirs.
+    if (removal === 'debounced') return;
     const nowMs = this.context.dueClock.nowMs() ?? 0;
     if (key.due > nowMs) this.finishedKeys.keepUntilDue(known, nowMs);
   }

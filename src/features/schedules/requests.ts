@@ -12,8 +12,10 @@ import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../../wire/limits.ts';
 import * as wire from '../../wire/schedules/schedules.ts';
 import { ScheduledOutcome, ScheduledState } from '../../wire/schedules/schedules.ts';
+import type { Debounce } from './core/debounces.ts';
 import { ENTRY_EXTRA_SIZE, EntryKind, IDS_MAX, type ScheduledEntry } from './core/entries.ts';
 import { NO_SLOT } from './core/slots.ts';
+import { planDebounce } from './debounce.ts';
 import type { Delivery } from './delivery.ts';
 import { hashOfKey, identify } from './finished-keys.ts';
 import { recordCanceled } from './history.ts';
@@ -39,6 +41,7 @@ interface Addition {
   readonly request: wire.ScheduleRequest;
   readonly records: Buffer;
   readonly identity: ReturnType<typeof identify>;
+  readonly debounce?: Debounce | undefined;
 }
 
 export async function add(
@@ -57,7 +60,10 @@ export async function add(
     return withRecordsOf(journal, ask, identity.hash, (old) => replace(journal, addition, old));
   }
   const repeat = identity && repeatOf(journal, request, identity, nowMs);
-  if (repeat === null && ask.mayStore) return store(journal, addition, []);
+  if (repeat === null && ask.mayStore)
+    return request.debounce
+      ? storeDebounced(journal, addition, request.debounce)
+      : store(journal, addition, []);
   await journal.confirmed();
   if (repeat instanceof ProtocolError) throw repeat;
   if (repeat !== null) journal.context.counters.keysRepeated++;
@@ -72,9 +78,36 @@ async function replace(journal: ScheduleJournal, addition: Addition, old: KeyedR
   return NOT_STORED;
 }
 
+async function storeDebounced(
+  journal: ScheduleJournal,
+  addition: Addition,
+  fields: wire.DebounceFields,
+): Promise<Stored> {
+  const { book, context, finishedKeys } = journal;
+  const { request, records: record, identity } = addition;
+  const calledAtMs = context.clock.monotonicMs() - fields.ageMs;
+  const plan = planDebounce(book, { ...fields, delayMs: request.time, record, calledAtMs }, nowMsOf(journal));
+  if (plan.kind === 'store') {
+    const { delayMs: time, debounce, replaced } = plan;
+    return store(journal, { ...addition, request: { ...request, time }, debounce }, replaced, calledAtMs);
+  }
+  const later = { firstId: plan.id, count: 1, due: plan.due };
+  if (identity !== null) {
+    finishedKeys.requireRoom(journal.target);
+    finishedKeys.add({ ...identity, ...later, isCanceled: false });
+  }
+  await (identity === null ? journal.confirmed() : journal.committed());
+  return { flags: wire.SCHEDULE_DUPLICATE, ...later };
+}
+
 /** `replaced` are the waiting ids of one request, in order. One entry cancels them and adds the records. */
-async function store(journal: ScheduleJournal, addition: Addition, replaced: number[]): Promise<Stored> {
-  const { ask, request, records, identity } = addition;
+async function store(
+  journal: ScheduleJournal,
+  addition: Addition,
+  replaced: number[],
+  calledAtMs?: number,
+): Promise<Stored> {
+  const { ask, request, records, identity, debounce } = addition;
   const nowMs = nowMsOf(journal);
   const { due, delayMs } = timingOf(journal, request, nowMs);
   const count = batchCount(request.batch, 0);
@@ -88,8 +121,9 @@ async function store(journal: ScheduleJournal, addition: Addition, replaced: num
   const replaces =
     oldest === undefined ? undefined : { firstId: oldest, count: replaced.at(-1)! - oldest + 1 };
   journal.append([
-    { kind: EntryKind.SCHEDULED, firstId, count, due, by: ask.by, key, records, delayMs, replaces },
+    { kind: EntryKind.SCHEDULED, firstId, count, due, by: ask.by, key, records, delayMs, replaces, debounce },
   ]);
+  if (calledAtMs !== undefined) journal.book.debounces.backdate(firstId, calledAtMs);
   recordCanceled(journal.replica, replaced);
   await journal.committed();
   return { flags: replaces === undefined ? 0 : wire.SCHEDULE_REPLACED, firstId, count, due };

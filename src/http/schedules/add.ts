@@ -4,17 +4,17 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { receiptFlagsOf } from '../../wire/schedules/described-schedules.ts';
 import { NONE } from '../../wire/limits.ts';
 import { SCHEDULE } from '../../wire/operations/schedules.ts';
-import type { DueTime, ScheduleResponse } from '../../wire/schedules/schedules.ts';
+import type { DebounceFields, DueTime, ScheduleResponse } from '../../wire/schedules/schedules.ts';
 import { fingerprintOfSchedule, SCHEDULE_REPLACE, timeFieldsOf } from '../../wire/schedules/schedules.ts';
 import type { Append, LogRef } from '../../wire/session/logs.ts';
 import { isNoted } from '../../wire/streams/stream.ts';
 import { answerJson } from '../answer.ts';
 import type { Call } from '../call.ts';
-import { type Field, oneOf, type Values } from '../fields.ts';
+import { type Field, oneOf, text, type Values } from '../fields.ts';
 import type { Headers } from '../http-error.ts';
 import { HttpError } from '../http-error.ts';
 import type { Idempotency } from '../logs/idempotency.ts';
-import { untracedIdempotencyOf } from '../logs/idempotency.ts';
+import { storedKeyOf, untracedIdempotencyOf } from '../logs/idempotency.ts';
 import type { RecordSource } from '../new-batch.ts';
 import { durationField, timeField } from '../time-fields.ts';
 
@@ -33,9 +33,22 @@ const REPLACE = oneOf(
   ['true', 'false'],
 );
 
-export const DUE_QUERY = { at: AT, after: AFTER, replace: REPLACE };
+export const DEBOUNCE_QUERY = {
+  debounce: text(
+    'With after: replaces the record that has this debounce key, the same record key and the same task header, unless it is due.',
+    /^[\s\S]{1,256}$/,
+    'a key of 1 to 256 characters',
+    (key) => storedKeyOf(Buffer.from(key)),
+  ),
+  maxWait: durationField(
+    'With debounce: the record is due at most this long after the first request of its burst.',
+    'a duration with its unit, such as 30s or 10m',
+  ),
+};
 
-type Due = DueTime & { readonly replace?: boolean };
+export const DUE_QUERY = { at: AT, after: AFTER, replace: REPLACE, ...DEBOUNCE_QUERY };
+
+type Due = DueTime & { readonly replace?: boolean; readonly debounce?: DebounceFields };
 
 /** The spool takes the due time in headers, because its query string belongs to the upstream. */
 const DUE_HEADERS: Readonly<Record<string, Field<number>>> = { 'Sidelog-At': AT, 'Sidelog-After': AFTER };
@@ -57,8 +70,18 @@ function dueOf(at: number | undefined, afterMs: number | undefined): DueTime | n
 }
 
 /** Like `dueOf`, but reads the query of an append. */
-export function dueInQuery({ at, after, replace }: Values<typeof DUE_QUERY>): Due | null {
+export function dueInQuery(query: Values<typeof DUE_QUERY & typeof DEBOUNCE_QUERY>): Due | null {
+  const { at, after, replace, debounce: key, maxWait } = query;
   const due = dueOf(at, after);
+  if (key !== undefined) {
+    if (after === undefined || replace === 'true')
+      throw new HttpError(400, 'debounce must be used with after, and without replace');
+    return {
+      afterMs: after,
+      debounce: { key, maxWaitMs: maxWait ?? NONE, caller: 0, sequence: 0, ageMs: 0 },
+    };
+  }
+  if (maxWait !== undefined) throw new HttpError(400, 'maxWait must be used with debounce');
   if (replace !== 'true') return due;
   if (due === null) throw new HttpError(400, 'replace is only for scheduled records: add at or after');
   return { ...due, replace: true };
@@ -126,6 +149,7 @@ export async function schedule(
     flags: timeFlags | (due.replace ? SCHEDULE_REPLACE : 0),
     time,
     ...keyed,
+    debounce: due.debounce,
     batch,
   });
   const { logUid, ...ids } = receipt;

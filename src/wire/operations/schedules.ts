@@ -1,8 +1,10 @@
 // The ops about scheduled records.
 import { FEATURE } from '../features.ts';
-import { listForAudit, logOperation, type Permission, type Requester } from '../operation.ts';
+import { listForAudit, logOperation, needs, type Permission, type Requester } from '../operation.ts';
 import { Op } from '../ops.ts';
 import * as wire from '../schedules/schedules.ts';
+
+const NEEDS_DEBOUNCE = needs(wire.DEBOUNCE_VERSION, 'debouncing');
 
 /** With `produce` alone, the handler changes only the sender's own records. */
 function permissionOfChange(_fields: unknown, { mayChangeJobs }: Requester): Permission {
@@ -18,7 +20,7 @@ export const SCHEDULE = logOperation({
   request: wire.scheduleRequest,
   response: wire.scheduleResponse,
   permission: 'produce',
-  version: null,
+  version: ({ debounce }) => (debounce === undefined ? null : NEEDS_DEBOUNCE),
   retry: (fields) => (fields.idempotencyKey === undefined || wire.isReplace(fields) ? 'certain' : 'always'),
   feature: (fields) => (wire.isReplace(fields) ? FEATURE.scheduleIds : FEATURE.schedules),
   audit: null,

@@ -45,12 +45,27 @@ export const SCHEDULE_REPLACE = 2;
 export const SCHEDULE_DUPLICATE = 1;
 /** SCHEDULE response flag, only with DUPLICATE: the last record of the original request was canceled. */
 export const SCHEDULE_CANCELED = 2;
-/** SCHEDULE response flag: pending records with the same idempotency key were canceled. */
+/** SCHEDULE response flag: pending records with the same idempotency key or debounce key were canceled. */
 export const SCHEDULE_REPLACED = 4;
 /** CANCEL_SCHEDULED request flag: cancel all pending records. */
 export const CANCEL_ALL = 1;
 /** LIST_SCHEDULED response flag: more records follow this page. */
 export const LIST_HAS_MORE = 1;
+
+/** The active version from which a schedule log can store debounced records. */
+export const DEBOUNCE_VERSION = 10;
+
+const debounce = struct({
+  key: idempotencyKeyField,
+  /** The longest delay since the first call of a burst, or NONE. */
+  maxWaitMs: u64OrNone,
+  /** A random number that identifies the calling process, or 0. Its calls have rising sequence numbers. */
+  caller: u64,
+  sequence: u64,
+  /** The time since the request was first sent. */
+  ageMs: u64,
+});
+export type DebounceFields = Values<typeof debounce>;
 
 export const scheduleRequest = layoutWithTail(
   { log: name, flags: flags(SCHEDULE_AFTER | SCHEDULE_REPLACE), time: u64 },
@@ -61,6 +76,7 @@ export const scheduleRequest = layoutWithTail(
     fingerprint: tlv(8, true, id16),
     /** Not 0 if the client reports SCHEDULE_CANCELED to its caller. */
     acceptsCanceled: tlv(9, false, u8),
+    debounce: tlv(10, true, debounce),
   },
   'batch',
 );

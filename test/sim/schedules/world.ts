@@ -1,4 +1,4 @@
-// A world with scheduled records: apps schedule, cancel and run them on one node or a cluster while things go
+// A world with scheduled records: apps schedule, debounce, cancel and run them on one node or a cluster while things go
 // wrong, and a reader trims the target, which is full in between. Then the faults end, a single node may get
 // an older copy of its schedule log, every node loses power, and each record must be accounted for.
 import { walkBatches } from '../../../src/client/batches.ts';
@@ -14,6 +14,7 @@ import { ADMIN, Installation, Stage } from '../delivery/stage.ts';
 import { WALL_START_MS } from '../node/sim-clock.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { WorldResult } from '../world.ts';
+import { DebouncedCalls, Debouncer } from './debouncer.ts';
 import { Fates, nameOf } from './fates.ts';
 import { Planner } from './planner.ts';
 
@@ -26,6 +27,7 @@ export class ScheduleWorld {
   readonly #admin: App;
   readonly #reader: App;
   readonly #fates = new Fates();
+  readonly #debounced = new DebouncedCalls();
   #readTo = 0;
   #planners = 0;
   #isOver = false;
@@ -50,10 +52,12 @@ export class ScheduleWorld {
     await stage.finish(this.#setUp(), () => 'the log could not be made');
     const reading = this.#readOnAndOn();
     const stopPlanners = this.#plan(stage.prng.between(1, 3));
+    const stopDebouncers = this.#debounce(stage.prng.between(0, 2));
     site.beginFaults();
     await stage.pass(stage.options.seconds);
     site.heal();
     await stopPlanners();
+    await stopDebouncers();
     if (site.nodes.length === 1 && stage.prng.chance(0.6)) await this.#restore(site.nodes[0]!);
 
     // After a start each node believes its clock, which is right by now.
@@ -65,6 +69,7 @@ export class ScheduleWorld {
     const [lost] = this.#fates.owed;
     demand(lost === undefined, 'enters', () => `${nameOf(lost!)} was acked, and has never entered`);
     this.#fates.checkReplacements();
+    this.#debounced.check();
     await stage.finish(this.#resolveIds(), () => 'the ids could not be resolved');
   }
 
@@ -128,6 +133,18 @@ export class ScheduleWorld {
     return () => {
       for (const planner of planners) planner.isStopping = true;
       return stage.finish(running, () => 'the apps did not come to rest');
+    };
+  }
+
+  /** Returns a function that stops the apps. */
+  #debounce(count: number): () => Promise<unknown> {
+    const apps = Array.from({ length: count }, (_, i) => {
+      return new Debouncer(this.#stage, this.#site, `editor${i}`, LOG, this.#fates, this.#debounced);
+    });
+    const running = Promise.all(apps.map((app, i) => app.run(i + 1)));
+    return () => {
+      for (const app of apps) app.isStopping = true;
+      return this.#stage.finish(running, () => 'the debouncing apps did not stop');
     };
   }
 

@@ -5,16 +5,20 @@
 //   u8 2  u64 first_number  u64 check  u64 entered  list u64 ids
 //   u8 3  list u64 ids
 //   u8 4  u64 delay_ms or NONE  u64 replaced_id  u32 replaced_count, and then the fields of kind 1
+//   u8 5  u64 hash  u32 check  u64 first_at  u64 caller  u64 sequence, and then the fields of kind 4
 import { recordEnd } from '../../../replica/records/unpack.ts';
 import { FieldError, tryOr } from '../../../wire/errors.ts';
 import { Reader, Writer } from '../../../wire/bytes.ts';
-import { type Field, listOf, struct, u64, type Values, variants } from '../../../wire/layout.ts';
+import { type Field, listOf, struct, u32, u64, type Values, variants } from '../../../wire/layout.ts';
 import { BATCH_HEADER_SIZE, NONE, RECORD_FIXED_SIZE } from '../../../wire/limits.ts';
+import type { Debounce } from './debounces.ts';
 import type { RequestKey } from './keys.ts';
 
 export const EntryKind = { SCHEDULED: 1, RELEASED: 2, CANCELED: 3 } as const;
 /** The stored kind of a ScheduledEntry that has `delayMs` or `replaces`. */
 const SCHEDULED_V4 = 4;
+/** The stored kind of a ScheduledEntry that has `debounce`. */
+const DEBOUNCED = 5;
 
 /** The maximum ids per entry, so that an entry fits the smallest batch limit of any replica. */
 export const IDS_MAX = 4_096;
@@ -44,7 +48,11 @@ export interface ScheduledEntry {
   readonly delayMs?: number | undefined;
   /** The ids that this entry cancels. */
   readonly replaces?: Pick<RequestKey, 'firstId' | 'count'> | undefined;
+  /** Only an entry with one record can have a debounce key. */
+  readonly debounce?: Debounce | undefined;
 }
+
+const debounceFields = struct({ hash: u64, check: u32, firstAt: u64, caller: u64, sequence: u64 });
 
 const ids: Field<readonly number[]> = listOf(u64);
 
@@ -75,10 +83,11 @@ export function encodeEntry(entry: Entry): Buffer {
   return w.view();
 }
 
-function writeScheduledKind(w: Writer, { kind, delayMs, replaces }: ScheduledEntry): void {
-  const isPlain = delayMs === undefined && replaces === undefined;
-  w.u8(isPlain ? kind : SCHEDULED_V4);
+function writeScheduledKind(w: Writer, { kind, delayMs, replaces, debounce }: ScheduledEntry): void {
+  const isPlain = delayMs === undefined && replaces === undefined && debounce === undefined;
+  w.u8(isPlain ? kind : debounce === undefined ? SCHEDULED_V4 : DEBOUNCED);
   if (isPlain) return;
+  if (debounce !== undefined) debounceFields.write(w, debounce);
   w.u64(delayMs ?? NONE);
   w.u64(replaces?.firstId ?? 0);
   w.u32(replaces?.count ?? 0);
@@ -106,6 +115,8 @@ export function decodeEntry(buffer: Buffer, start: number, end: number): Entry {
       return readScheduled(r);
     case SCHEDULED_V4:
       return readScheduledV4(r);
+    case DEBOUNCED:
+      return { debounce: debounceFields.read(r), ...readScheduledV4(r) };
     default:
       return idsEntry.read(r.reset(buffer, start, end));
   }

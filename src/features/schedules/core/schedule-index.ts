@@ -8,6 +8,7 @@
 import type { Checkpoint, ScheduleCursor } from '../../../replica/modules/schedules/schedule.ts';
 import { recordEnd } from '../../../replica/records/unpack.ts';
 import { assert } from '../../../wire/assert.ts';
+import { Debounces } from './debounces.ts';
 import type { Entry, ReleasedEntry, ScheduledEntry } from './entries.ts';
 import { ENTRY_OVERHEAD_SIZE, EntryKind, IDS_MAX } from './entries.ts';
 import type { RequestKey } from './keys.ts';
@@ -27,14 +28,15 @@ const ID_LEAD_MS_MAX = 10_000;
 /** About 12 days. The range of ids has room for more than 5,000 of these periods. */
 const ID_PERIOD_MS = 2 ** 30;
 
-/** Why a record is removed from the table. */
-export type Removal = 'appended' | 'canceled' | 'replaced';
+/** Why a record is removed from the table. `debounced` means that a record with its debounce key has replaced it. */
+export type Removal = 'appended' | 'canceled' | 'replaced' | 'debounced';
 
 export class ScheduleIndex {
   readonly table = new PendingTable();
   /** The waiting records that have a `delayMs`. Here `dues` has the monotonic time at which each delay ends. */
   readonly delays = new PendingTable();
   readonly keys = new PendingKeys();
+  readonly debounces = new Debounces();
   readonly outbox = new Outbox();
   nextId = 1;
   /** Bytes of the log used by the records in the table (live) and by records removed from it (finished). */
@@ -188,10 +190,13 @@ export class ScheduleIndex {
   }
 
   #scheduled(entry: ScheduledEntry, offset: number, size: number, monotonicMs: number): void {
-    const { firstId, count, due, key, records, delayMs, replaces } = entry;
+    const { firstId, count, due, key, records, delayMs, replaces, debounce } = entry;
     const { table } = this;
     for (let i = 0; replaces !== undefined && i < replaces.count; i++) {
-      this.#remove(table.findWaiting(replaces.firstId + i), 'replaced');
+      this.#remove(
+        table.findWaiting(replaces.firstId + i),
+        debounce === undefined ? 'replaced' : 'debounced',
+      );
     }
     const headSize = size - records.length;
     const share = Math.ceil((headSize + ENTRY_OVERHEAD_SIZE) / count);
@@ -202,6 +207,7 @@ export class ScheduleIndex {
       if (slot === NO_SLOT) {
         slot = table.add(id, due);
         if (delayMs !== undefined) this.delays.add(id, monotonicMs + delayMs);
+        if (debounce !== undefined) this.debounces.add(id, debounce, monotonicMs);
       }
       this.liveBytes += end - start + share - table.weights[slot]!;
       table.weights[slot] = end - start + share;
@@ -235,7 +241,9 @@ export class ScheduleIndex {
   }
 
   #release(slot: number): void {
-    const delay = this.delays.find(this.table.idAt(slot));
+    const id = this.table.idAt(slot);
+    this.debounces.remove(id);
+    const delay = this.delays.find(id);
     if (delay !== NO_SLOT) this.delays.remove(delay);
     this.table.release(slot);
   }
