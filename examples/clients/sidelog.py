@@ -3472,6 +3472,8 @@ Handler = Callable[[Job], object]
 
 def error_text(error: BaseException) -> str:
     """Returns the message with its causes, and then the stack trace with the innermost frame first."""
+    if getattr(type(error), "is_verbatim", False):
+        return str(error)
     chain: list[BaseException] = []
     cause: BaseException | None = error
     while cause is not None and len(chain) < _CAUSES_MAX:
@@ -5752,6 +5754,9 @@ _TLV_RESULT_SIZE_MAX = 0x11
 _LEASE_AFTER_DISCONNECT = 5.0  # the server shortens a lease to this when its connection ends
 _SETTLE_PATIENCE = 10.0
 _WATCHED_INTERVAL = 0.5
+TIMEOUT_GRACE = 10.0  # seconds from the timeout until the worker abandons the handler
+_JITTER_SHARE = 0.2  # as in the server's backoff
+_DELAY_MS_MAX = 7 * 86_400_000
 # From this attempt on, a job whose lease has expired runs alone, so that a job that crashes the process
 # uses only its own attempts.
 _ISOLATED_FROM_ATTEMPT = 3
@@ -5774,13 +5779,32 @@ class Link(typing.Protocol):
     ended_at: float | None
 
 
+class AttemptLimits(NamedTuple):
+    """Limits for one job that are stricter than its group's. The worker enforces them when it settles."""
+
+    max_attempts: float  # infinity leaves the group's limit, here and in `timeout`
+    timeout: float
+    backoff_ms: tuple[int, int] | None  # the first and the longest delay; None leaves them to the server
+
+    def delay_ms_after(self, attempt: int) -> int:
+        if self.backoff_ms is None:
+            return NONE
+        delay_ms = min(self.backoff_ms[0] << min(attempt - 1, 32), self.backoff_ms[1])
+        return min(int(delay_ms * (1 + _JITTER_SHARE * random.random())), _DELAY_MS_MAX)
+
+
+def timeout_text(owner: str, timeout: float) -> str:
+    return f"the attempt did not finish in the {owner}'s timeout of {timeout:g} s"
+
+
 @dataclass(eq=False)
 class Lease:
     job: Job
     token: bytes
     seconds: float
     is_suspect: bool
-    timeout: float = math.inf  # the group's limit for one attempt
+    is_alone: bool = False  # an earlier lease of the job has expired
+    timeout: float = math.inf  # the limit for one attempt
     result_size_max: int | None = None  # None if the group keeps no results
     pin: bytes = NO_EXT  # of the log, if the claim named one
     claimed_at: float = 0
@@ -5792,6 +5816,17 @@ class Lease:
     is_canceled: bool = False  # a task's job was canceled, which causes no warning
     judges_own_abort: bool = False  # a task decides itself whether an abort has cut its work short
     is_watched: bool = False  # the job emits output, so somebody may be waiting for a cancel to take effect
+    limits: AttemptLimits | None = None
+    has_own_timeout: bool = False  # `timeout` is shorter than the group's, so the server does not know it
+    is_settled: bool = False  # the attempt has timed out, and its handler only keeps its slot
+
+    def restrict(self, limits: AttemptLimits) -> None:
+        """Applies the job's own limits. A job that has used up its attempts does not run, even alone."""
+        job, self.limits = self.job, limits
+        self.job = replace(job, max_attempts=int(min(job.max_attempts, limits.max_attempts)))
+        isolated_from = min(_ISOLATED_FROM_ATTEMPT, self.job.max_attempts)
+        self.is_suspect = self.is_alone and isolated_from <= job.attempt <= limits.max_attempts
+        self.has_own_timeout, self.timeout = limits.timeout < self.timeout, min(limits.timeout, self.timeout)
 
     @property
     def extend_at(self) -> float:
@@ -5816,7 +5851,7 @@ class Lease:
     def timeout_error(self, now: float) -> str | None:
         """The margin allows for the server's timer, which started slightly before the worker's."""
         is_late = now + 0.1 >= self.claimed_at + self.timeout
-        return f"the attempt did not finish in the group's timeout of {self.timeout:g} s" if is_late else None
+        return timeout_text("task" if self.has_own_timeout else "group", self.timeout) if is_late else None
 
 
 @dataclass(eq=False)
@@ -5838,6 +5873,15 @@ class Settlement:
         if self.result is not None:
             return self.lease.token + pack(">B", self.result.kind) + long_bytes(self.result.data)
         return self.lease.token + pack(">BQ", self.action, self.delay_ms) + text(self.error)
+
+    def apply_limits(self, limits: AttemptLimits) -> None:
+        """Makes a failed last attempt final, and gives any other failure the job's own backoff."""
+        if self.action != Action.AGAIN:
+            return
+        if self.lease.job.attempt >= limits.max_attempts:
+            self.action, self.delay_ms = Action.DEAD, NONE
+        elif self.delay_ms == NONE:
+            self.delay_ms = limits.delay_ms_after(self.lease.job.attempt)
 
     def replace_snooze(self) -> None:
         """Counts the attempt, for a server that cannot snooze. RELEASE is only for jobs that never ran."""
@@ -5906,7 +5950,7 @@ class GroupRequests:
             record = decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time)
             job = Job(record, attempt, max_attempts, unpack_from(">Q", token, 20)[0], log=self.log)
             is_suspect = bool(flags & 1) and attempt >= min(_ISOLATED_FROM_ATTEMPT, max_attempts)
-            leases.append(Lease(job, token, lease_ms / 1000, is_suspect))
+            leases.append(Lease(job, token, lease_ms / 1000, is_suspect, bool(flags & 1)))
         ext = fields.end()
         timeout_ms = Fields(ext.get(_TLV_TIMEOUT, bytes(4))).number("I")
         size_max = Fields(ext[_TLV_RESULT_SIZE_MAX]).number("I") if _TLV_RESULT_SIZE_MAX in ext else None
@@ -5930,6 +5974,14 @@ class LeaseKeeper(typing.Protocol):
         """Extends the lease twice per second from now on."""
 
 
+class Companion(typing.NamedTuple):
+    """Another group that a worker serves with separate slots, so that its jobs never delay the others."""
+
+    log: str
+    group: str
+    dispatcher: Dispatcher
+
+
 class Dispatcher(abc.ABC):
     """Replaces a worker's handler. Its methods run on the worker's loop, so they must not block."""
 
@@ -5948,6 +6000,13 @@ class Dispatcher(abc.ABC):
     @abc.abstractmethod
     def label_of(self, pin: bytes, job: Job) -> str:
         """Identifies a job in the worker's warnings."""
+
+    def limit(self, log: str, leases: list[Lease]) -> None:  # noqa: B027
+        """Applies their own limits to the jobs of one claim."""
+
+    def companions_of(self, log: str) -> list[Companion]:
+        """The worker calls it after each `prepare`."""
+        return []
 
 
 # ---- _work/blocking.py
@@ -6039,9 +6098,12 @@ class WorkerOptions:
             raise ValueError(f"log must be a name, or a list of different names, not {log!r}")
         name = name or f"{socket.gethostname()[:64]}:{os.getpid()}"
         self.groups = [GroupRequests(each, group, name, milliseconds("lease", lease, 0.5)) for each in logs]
-        self.handler, self.until_empty = handler, until_empty
+        self.handler, self.name, self.until_empty = handler, name, until_empty
         self.parallel = ranged("parallel", parallel, 1, 1000)
         self.shutdown_timeout = seconds_or_none("shutdown_timeout", shutdown_timeout)
+
+    def of_companion(self, companion: Companion, until_empty: bool) -> WorkerOptions:
+        return WorkerOptions(*companion, self.parallel, 0, self.name, until_empty, self.shutdown_timeout)
 
 
 class WorkerState:
@@ -6106,11 +6168,12 @@ class Source:
         handler: Handler | Dispatcher,
         state: WorkerState,
         on_lost: Callable[[Lease], None],
+        on_companion: Callable[[Companion], None],
     ):
         self.held: set[Lease] = set()  # until their handlers have ended
         self.settlements: list[Settlement] = []  # until the server has responded
         self._session, self._requests, self._state, self._on_lost = session, requests, state, on_lost
-        self._handler = handler
+        self._handler, self._on_companion = handler, on_companion
         self._pin = NO_EXT  # of the log that a dispatcher has prepared
         self._is_prepared = False
         self._next_check: tuple[set[Lease], asyncio.Future[None]] | None = None
@@ -6148,6 +6211,8 @@ class Source:
         for lease in leases:
             lease.claimed_at, lease.renewed_at, lease.link = now, sent_at, link
             lease.pin = self._pin
+        if isinstance(self._handler, Dispatcher):
+            self._handler.limit(self._requests.log, leases)
         # The lease started at some time after the claim was sent. If that was long ago, the response may have
         # waited in the socket while this process was frozen, so the server must confirm the lease.
         if leases and now - sent_at > leases[0].seconds / 3 and not await self._extend(leases):
@@ -6156,9 +6221,19 @@ class Source:
         return claimed
 
     def settle(self, settlement: Settlement) -> None:
-        self.held.discard(settlement.lease)
-        self.settlements.append(settlement)
+        lease = settlement.lease
+        self.held.discard(lease)
+        if lease.limits is not None:
+            settlement.apply_limits(lease.limits)
+        if not lease.is_settled:
+            self.settlements.append(settlement)
         self._state.notify()
+
+    def settle_early(self, settlement: Settlement) -> None:
+        """Ends an attempt whose handler is still running. The handler keeps its slot until `settle`."""
+        self.settle(settlement)
+        settlement.lease.is_settled = settlement.lease.is_refused = True
+        self.held.add(settlement.lease)
 
     def lose(self, lease: Lease, reason: str) -> None:
         if not lease.is_lost:
@@ -6236,6 +6311,8 @@ class Source:
             await asyncio.wait([preparing, self._state.stopping], return_when=asyncio.FIRST_COMPLETED)
             if preparing.done():
                 self._pin, self._is_prepared = preparing.result(), True
+                for companion in dispatcher.companions_of(self._requests.log):
+                    self._on_companion(companion)
         except Error as error:
             # After a replacement, the worker waits even for a log that only another client may create.
             if not error.retriable and not self._survives(error) and self._pin == NO_EXT:
@@ -6512,7 +6589,7 @@ class Attempt:
 
 # ---- _work/engine.py
 
-_TIMEOUT_GRACE = 10.0  # seconds from the group's timeout until the worker abandons the handler
+_COMPANION_PAUSE = 10.0  # seconds until a companion that has failed starts again
 _WATCH_INTERVAL = 0.5  # the end of a connection shortens leases without notifying the worker
 
 
@@ -6525,15 +6602,28 @@ class Engine:
         handler_loop: Callable[[], asyncio.AbstractEventLoop],
         run_logging: Callable[[Callable[[], None]], object],
         cancels_lost_jobs: bool,
+        pool: ThreadPool | None = None,
     ):
         self._router, self._options = session.router, options
         self._handler_loop, self._cancels_lost_jobs = handler_loop, cancels_lost_jobs
         self._state = WorkerState(run_logging)
         self._sources = [
-            Source(session, group, options.handler, self._state, self._on_lost) for group in options.groups
+            Source(session, group, options.handler, self._state, self._on_lost, self._add_companion)
+            for group in options.groups
         ]
         self._claimer = Claimer(self._sources, options, self._state, self._start)
-        self.pool = ThreadPool("sidelog-worker")
+        self.pool, self._owns_pool = pool or ThreadPool("sidelog-worker"), pool is None
+        self._new_engine = functools.partial(
+            Engine,
+            session,
+            handler_loop=handler_loop,
+            run_logging=run_logging,
+            cancels_lost_jobs=cancels_lost_jobs,
+            pool=self.pool,
+        )
+        self._companions: dict[tuple[str, str], tuple[Companion, asyncio.Task[None]]] = {}
+        self._companion_engines: set[Engine] = set()
+        self._is_stop_requested = False
         self._detector = BlockingDetector()
         self._attempts: dict[Lease, Attempt] = {}
         self._deadlines: list[asyncio.TimerHandle] = []
@@ -6552,17 +6642,24 @@ class Engine:
         finally:
             self._state.stop()
             self._interrupt()
-            for task in tasks:
+            for task in (*tasks, *(task for _, task in self._companions.values())):
                 task.cancel()
             for deadline in self._deadlines:
                 deadline.cancel()
-            self.pool.close()
+            if self._owns_pool:
+                self.pool.close()
         if self._state.failure is not None:
             raise self._state.failure
 
     def stop(self, timeout: float | None) -> None:
         """Stops claiming, and interrupts the handlers after `timeout` seconds or the worker's default."""
+        self._is_stop_requested = True
+        self._stop(timeout)
+
+    def _stop(self, timeout: float | None) -> None:
         self._state.stop()
+        for engine in self._companion_engines:
+            engine.stop(timeout)
         timeout = self._options.shutdown_timeout if timeout is None else timeout
         if timeout is not None:
             self._deadlines.append(asyncio.get_running_loop().call_later(timeout, self._interrupt))
@@ -6570,8 +6667,37 @@ class Engine:
     async def _work(self) -> None:
         await self._claimer.run()
         if not self._deadlines:
-            self.stop(None)
+            self._stop(None)
         await self._state.until(self._claimer.is_idle)
+        await asyncio.gather(*(task for _, task in self._companions.values()))
+        for companion, _ in self._companions.values():  # the last jobs may have left work for them
+            if self._options.until_empty and not self._is_stop_requested and self._state.failure is None:
+                await self._run_companion(companion, until_empty=True)
+
+    def _add_companion(self, companion: Companion) -> None:
+        if companion[:2] not in self._companions:
+            self._companions[companion[:2]] = (
+                companion,
+                asyncio.ensure_future(self._keep_companion(companion)),
+            )
+
+    async def _keep_companion(self, companion: Companion) -> None:
+        while not self._state.stopping.done():
+            try:
+                await self._run_companion(companion, until_empty=False)
+            except Error as error:
+                self._state.warn(f"log {companion.log}, group {companion.group}", error)
+                await sleep_unless(self._state.stopping, _COMPANION_PAUSE)
+            except Exception as error:
+                self._state.fail(error)
+
+    async def _run_companion(self, companion: Companion, until_empty: bool) -> None:
+        engine = self._new_engine(self._options.of_companion(companion, until_empty))
+        self._companion_engines.add(engine)
+        try:
+            await engine.run()
+        finally:
+            self._companion_engines.remove(engine)
 
     def _start(self, source: Source, lease: Lease) -> None:
         if time.monotonic() >= lease.ends_at(self._router.refused_at):
@@ -6593,7 +6719,7 @@ class Engine:
             if ending is not None and ending.kind == ResultKind.MISSING:
                 self._state.warn(source.label_of(lease), ending.data.decode())
             return
-        if lease.is_canceled:
+        if lease.is_canceled or lease.is_settled:
             return
         has_timed_out = lease.is_lost and lease.timeout_error(now)  # the loss was logged already
         if settlement.action == Action.DEAD or (settlement.action == Action.AGAIN and not has_timed_out):
@@ -6623,13 +6749,20 @@ class Engine:
     def _check(self, source: Source, lease: Lease, now: float) -> float:
         """Returns when the lease must be checked again."""
         ends_at = lease.ends_at(self._router.refused_at)
-        abandon_at = lease.claimed_at + lease.timeout + _TIMEOUT_GRACE
+        abandon_at = lease.claimed_at + lease.timeout + TIMEOUT_GRACE
         if now >= ends_at:
             source.lose(lease, "the lease could not be extended in time")
         if now >= abandon_at:
             # A thread cannot be killed, and a handler that hangs must not keep its slot forever.
             self._attempts.pop(lease).cancel()
             source.settle(Settlement(lease, Action.AGAIN, NONE, lease.timeout_error(now) or ""))
+        elif lease.has_own_timeout and lease.is_lost and not lease.is_settled:
+            # The server ends an attempt within twice the group's timeout, but does not know the job's own.
+            fail_at = min(abandon_at, lease.claimed_at + 2 * lease.timeout)
+            if now < fail_at:
+                return fail_at
+            self._attempts[lease].cancel()
+            source.settle_early(Settlement(lease, Action.AGAIN, NONE, lease.timeout_error(now) or ""))
         return abandon_at if lease.is_lost else ends_at
 
 
@@ -8005,6 +8138,15 @@ def header_text(record: Record, name: str) -> str | None:
     return None
 
 
+def own_headers(record: Record) -> dict[str, str]:
+    """Returns the headers from `enqueue` and its hook."""
+    return {
+        name: value.decode(errors="replace")
+        for name, value in record.headers
+        if name not in ("task", NONCE_HEADER, LOST_HEADER, CRON_MARK_HEADER)
+    }
+
+
 def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} is not a JSON value")
 
@@ -8015,95 +8157,6 @@ _STRICT_JSON = json.JSONDecoder(parse_constant=_refuse_constant)
 def decode_json(data: bytes | None) -> Any:
     """Unlike `json.loads`, it refuses NaN and UTF-16, which workers in other languages cannot read."""
     return _STRICT_JSON.decode(data.decode()) if data else None
-
-
-# ---- _tasks/crons.py
-
-ACTIVE_MARK = "active"
-
-
-class DeclaredCron(NamedTuple):
-    schedule: str | Duration
-    record: Record
-    zone: str
-    skip_while: str
-
-    def matches(self, stored: Cron) -> bool:
-        schedule, zone = self.schedule, self.zone
-        if isinstance(schedule, str):  # the server stores an expression in a normal form
-            words = schedule.split()
-            if words and not zone and "TZ=" in words[0]:
-                zone = words.pop(0).partition("=")[2]
-            schedule = " ".join(words)
-        else:
-            schedule = timedelta(milliseconds=milliseconds("a schedule", schedule, 366))
-        return (
-            schedule == stored.schedule
-            and (zone or "UTC") == (stored.zone or "UTC")
-            and self.skip_while == (stored.skip_while or "")
-            and stored.record is not None
-            and _with_mark(self.record, ACTIVE_MARK) == encode(stored.record)
-        )
-
-    def store(self, log: str, name: str, mark: str) -> Operation[None]:
-        try:
-            record = _with_mark(self.record, mark)
-            yield from set_cron(log, name, self.schedule, record, self.zone, self.skip_while)
-        except Refused as error:
-            error.args = (f'the cron "{name}": {error}',)
-            raise
-
-
-def mark_of(stored: Cron | None) -> str | None:
-    return None if stored is None or stored.record is None else header_text(stored.record, CRON_MARK_HEADER)
-
-
-def retired_from(mark: str | None) -> int | None:
-    """Returns the offset from which a retired cron's runs are snoozed, or None for any other mark."""
-    match = re.fullmatch(r"retired/([0-9]+)", mark or "")
-    return int(match[1]) if match else None
-
-
-def apply_crons(log: str, declared: Mapping[str, DeclaredCron], warn: Warn) -> Operation[list[Cron]]:
-    """Stores the declared crons, and retires the other marked ones. Returns those retired earlier."""
-    stored = {each.name: each for each in (yield from list_crons(log, True))}
-    for name, each in list(declared.items()):
-        if name not in stored or not each.matches(stored[name]):
-            yield from each.store(log, name, ACTIVE_MARK)
-    undeclared = [each for each in stored.values() if each.name not in declared]
-    for other in undeclared:
-        if mark_of(other) == ACTIVE_MARK:
-            yield from retire_cron(
-                log, other, 0 if other.last_offset is None else other.last_offset + 1, warn
-            )
-    return [each for each in undeclared if retired_from(mark_of(each)) is not None]
-
-
-def retire_cron(log: str, stored: Cron, from_offset: int, warn: Warn) -> Operation[bool]:
-    """Changes only the mark. Returns False if that is refused, which must not stop a worker."""
-    assert stored.record is not None, "a marked cron has a record"
-    definition = DeclaredCron(stored.schedule, stored.record, stored.zone, stored.skip_while or "")
-    try:
-        yield from definition.store(log, stored.name, f"retired/{from_offset}")
-    except Refused as error:
-        if error.retriable:
-            raise
-        warn(f"could not retire {error}")
-        return False
-    return True
-
-
-def recreate_crons(log: str, declared: Mapping[str, DeclaredCron]) -> Operation[None]:
-    """Recreates each vanished cron as retired, because a newer release may have removed it."""
-    stored = {each.name for each in (yield from list_crons(log, False))}
-    for name, each in list(declared.items()):
-        if name not in stored:
-            yield from each.store(log, name, "retired/0")
-
-
-def _with_mark(record: Record, mark: str) -> bytes:
-    headers = [header for header in record.headers if header[0] != CRON_MARK_HEADER]
-    return encode(record._replace(headers=[*headers, (CRON_MARK_HEADER, mark)]))
 
 
 # ---- _tasks/ids.py
@@ -8147,46 +8200,6 @@ def decode_job_id(job_id: str) -> JobRef:
 def foreign_job(job_id: str, queue_name: str) -> UnknownJob:
     causes = "it is from another queue, or its log has since been deleted or restored"
     return UnknownJob("foreign", f'the job id {job_id} does not belong to the queue "{queue_name}": {causes}')
-
-
-# ---- _tasks/cancellation.py
-
-class CancellationWatch:
-    """Must be created and used in one asyncio task."""
-
-    def __init__(self) -> None:
-        self.was_raised = False
-        self._requests_at_start = _cancel_requests()
-
-    def is_pending(self) -> bool:
-        """Includes a cancel that a child task has swallowed, but no inner timeout."""
-        return _cancel_requests() > self._requests_at_start
-
-    @types.coroutine
-    def run[T](self, work: Awaitable[T]) -> Generator[Any, None, T]:
-        """Awaits the work in the caller's task, whose context and cancel scopes it may rely on."""
-        coroutine = _awaiting(work)
-        thrown: BaseException | None = None
-        while True:
-            try:
-                awaited = coroutine.send(None) if thrown is None else coroutine.throw(thrown)
-            except StopIteration as finished:
-                return cast(T, finished.value)
-            try:
-                thrown = None
-                yield awaited
-            except BaseException as error:
-                thrown = error
-                self.was_raised |= isinstance(error, asyncio.CancelledError)
-
-
-async def _awaiting[T](work: Awaitable[T]) -> T:
-    return await work
-
-
-def _cancel_requests() -> int:
-    task = asyncio.current_task()
-    return 0 if task is None else task.cancelling()
 
 
 # ---- _tasks/guards.py
@@ -8481,131 +8494,75 @@ def _with_member(item: Any, name: Any, member: Any) -> Any:
     return item
 
 
-# ---- _tasks/history.py
+# ---- _tasks/debounce.py
 
-_PAGE_RECORDS_MAX = 65535
-_UNCOUNTED_VALUES = 64  # the first guess for a step that release 0.6 has stored without a count
-
-
-class JournalPage(NamedTuple):
-    records: list[Record]
-    next_offset: int
-    log_start: int
+_TLV_IDEMPOTENCY_KEY, _TLV_DEBOUNCE = 6, 10
+_AFTER_FLAG = _DUPLICATE_FLAG = 1
+_sequence = itertools.count(1)
+_callers: dict[int, int] = {}  # by process id, because a fork inherits the sequence
 
 
-class JournalStore(typing.Protocol):
-    """The log with checkpoints and output, as one attempt sees it. All reads are linearizable."""
+@dataclass(frozen=True)
+class Debounce:
+    """Merges a burst of calls into one job, which has the last input. The replaced jobs are canceled."""
 
-    async def read_checkpoints(self, key: bytes) -> JournalPage:
-        """Returns all records of a key. It must precede `read` and `append`."""
-
-    async def read(self, key: bytes, start: int, limit: int) -> JournalPage:
-        """Returns up to `limit` records. Raises OFFSET_OUT_OF_RANGE if `start` was trimmed."""
-
-    async def read_last(self, key: bytes) -> list[Record]:
-        """Returns the key's last record, if it has one. It does not create the log."""
-
-    async def append(self, records: list[Record], keys: list[bytes], since: int) -> int:
-        """Returns the next offset. Raises KeyChanged if one of `keys` has a record at `since` or later."""
-
-    async def has_expired(self) -> bool:
-        """Returns True if retention may have deleted all checkpoints of the job."""
+    key: Text  # identifies the burst within one task and one tenant
+    delay: Duration  # the job is due this long after the last call
+    max_wait: Duration | None = None  # the job is due at most this long after the first call of its burst
 
 
-class AttemptMark(NamedTuple):
-    offset: int
-    fence: int
-    log_uid: str
+class DebouncedCall:
+    """A call that has its place among the debounced calls of this process."""
 
+    def __init__(self, debounce: Debounce):
+        if not isinstance(debounce, Debounce):
+            raise TypeError(f"debounce must be a sidelog.Debounce, not {type(debounce).__name__}")
+        self.key = to_bytes("the debounce key", debounce.key)
+        ranged("the length of the debounce key", len(self.key), 1, 256)
+        delay_ms, max_wait = milliseconds("delay", debounce.delay, 3653), debounce.max_wait
+        max_wait_ms = NONE if max_wait is None else milliseconds("max_wait", max_wait, 3653)
+        if max_wait_ms < delay_ms:
+            raise ValueError(f"max_wait must be at least the delay {debounce.delay}, not {max_wait}")
+        self.delay, self.due = debounce.delay, pack(">BQ", _AFTER_FLAG, delay_ms)
+        caller = _callers.setdefault(os.getpid(), int.from_bytes(os.urandom(6)) + 1)
+        self._fields = long_bytes(self.key) + pack(">QQQ", max_wait_ms, caller, next(_sequence))
 
-@dataclass
-class StoredStep:
-    name: str
-    record: Record
-    mark: AttemptMark  # of the attempt that stored the step
-    start: int  # no value of the step has a lower offset
-    emitted: int | None  # the number of its values; None if release 0.6 stored the step
-    is_nested: bool
-    is_output_complete: bool  # the output then had exactly the values of all stored top-level steps
-    output: list[Record] | None = None  # None until the values are loaded
-
-
-class JobHistory:
-    def __init__(self, store: JournalStore, job_offset: int, page: JournalPage):
-        self._store, self._job_offset = store, job_offset
-        self._first_offset = page.records[0].offset if page.records else 0
-        self.marks: list[AttemptMark] = []
-        self.steps: dict[str, StoredStep] = {}
-        self.failures: dict[str, dict[str, Any] | None] = {}  # the caught errors; None if voided
-        self._last_step: StoredStep | None = None
-        self.next_seq = 0
-        for record in page.records:
-            self._add(record)
-        self.is_complete = self.next_seq == len(page.records)  # otherwise checkpoints were deleted
-
-    async def can_keep_output(self, log_uid: str) -> bool:
-        """Returns True if the output is still as complete as the last step's record says."""
-        last = self._last_step
-        if not (self.is_complete and last and last.is_output_complete and last.mark.log_uid == log_uid):
-            return False
-        page = await self._read_output(last.mark, last.record.offset, 1)
-        return page is not None and not page.records
-
-    async def load_output(self) -> None:
-        """Loads the values of all steps. If some were deleted, the history is no longer complete."""
-        wanted = [step for step in self.steps.values() if step.output is None and step.emitted != 0]
-        for mark, steps in itertools.groupby(wanted, lambda step: step.mark):
-            self.is_complete = self.is_complete and await self._load(mark, list(steps))
-
-    def _add(self, record: Record) -> None:
-        entry = decode_json(record.value)
-        self.next_seq = entry["seq"] + 1
-        if "failed" in entry:
-            self.failures[entry["failed"]] = entry["error"]
-        elif "fence" in entry:
-            self.marks.append(AttemptMark(record.offset, entry["fence"], entry["logUid"]))
-        elif "step" in entry and self.marks:
-            self._last_step = self.steps[entry["step"]] = StoredStep(
-                name=entry["step"],
-                record=record,
-                mark=self.marks[-1],
-                start=entry.get("from", self.marks[-1].offset),
-                emitted=entry.get("emitted"),
-                is_nested=entry.get("nested", False),
-                is_output_complete=entry.get("outputComplete", False),
-            )
-
-    async def _load(self, mark: AttemptMark, steps: list[StoredStep]) -> bool:
-        """Reads only near the records of one attempt, so that the output of the others costs nothing."""
-        found: dict[str, list[Record]] = {step.name: [] for step in steps}
-        start, end = min(step.start for step in steps), max(step.record.offset for step in steps)
-        limit = 1 + sum(step.emitted or _UNCOUNTED_VALUES for step in steps)
-        while start < end and any(len(found[step.name]) != step.emitted for step in steps):
-            page = await self._read_output(mark, start, min(limit, _PAGE_RECORDS_MAX))
-            if page is None:
-                return False
-            for record in page.records:
-                for name in decode_json(dict(record.headers).get("steps")) or []:
-                    if name in found and record.offset < self.steps[name].record.offset:
-                        found[name].append(record)
-            start, limit = page.next_offset, 2 * limit
-        for step in steps:
-            step.output = found[step.name]
-        return all(len(found[step.name]) >= (step.emitted or 0) for step in steps)
-
-    async def _read_output(self, mark: AttemptMark, start: int, limit: int) -> JournalPage | None:
-        """Returns None if retention has deleted records since the checkpoints were read."""
+    def store(
+        self, log: str, log_uid: bytes, once: bytes | None, record: bytes, fingerprint: bytes
+    ) -> Operation[tuple[int, bool]]:
+        """Returns the id of the scheduled record, and whether the caller's idempotency key was known."""
+        key = critical(_TLV_IDEMPOTENCY_KEY, long_bytes(once or os.urandom(16)))
+        ext, batch = merge_ext(pin_of_uid(log_uid), key, fingerprint), encode_batch([record], 0, 0, 0)
+        request = _AgingRequest(SCHEDULE, b"", numbers("BQIQ16s"), Feature.SCHEDULES)
+        request.parts, request.is_call_repeatable = (
+            (text(log) + self.due, ext, self._fields, batch),
+            bool(once),
+        )
         try:
-            page = await self._store.read(output_key_of(mark.log_uid, self._job_offset), start, limit)
+            flags, scheduled_id, *_ = yield from send(request)
         except Refused as error:
-            if error.code != Code.OFFSET_OUT_OF_RANGE:
-                raise
-            return None
-        return None if page.log_start > self._first_offset else page
+            if error.code == Code.UNSUPPORTED_FEATURE:
+                error.args = (f"{error}; debounce needs a server after release 0.10, with active version 10",)
+            raise
+        return scheduled_id, bool(once and flags & _DUPLICATE_FLAG)
 
 
-def is_output_value(record: Record) -> bool:
-    return header_text(record, "type") == "value"
+class _AgingRequest(Request[tuple[Any, ...]]):
+    """Each attempt tells the server how long ago the first one was sent."""
+
+    parts: tuple[bytes, bytes, bytes, bytes]
+    _sent_at: float | None = None
+
+    @property
+    def payload(self) -> bytes:
+        (head, ext, fields, batch), now = self.parts, time.monotonic()
+        self._sent_at = self._sent_at or now
+        debounce = critical(_TLV_DEBOUNCE, fields + pack(">Q", int((now - self._sent_at) * 1000)))
+        return head + merge_ext(ext, debounce) + batch
+
+    @payload.setter
+    def payload(self, _: bytes) -> None:
+        """The constructor of `Request` assigns a payload."""
 
 
 # ---- _tasks/values.py
@@ -8628,6 +8585,7 @@ class EnqueueOptions(BatchOptions, total=False):
     at: datetime | None  # delays the job until this time, which must have a time zone
     idempotency_key: Text | None  # a repeated call with this key returns the first job
     replace: bool  # replaces the delayed job that has the same `idempotency_key`
+    debounce: Debounce | None  # replaces the job with the same debounce key, unless that job is due
 
 
 @dataclass(frozen=True)
@@ -8647,6 +8605,7 @@ class Submission(NamedTuple):
     once: bytes | None
     due: bytes | None
     options: EnqueueOptions
+    debounce: DebouncedCall | None = None
 
 
 @dataclass(frozen=True)
@@ -8677,6 +8636,20 @@ class TaskStatus:
     worker: str | None  # the worker that is running the job
     offset: int | None  # the offset of the job's record, once it is in the log
     scheduled_id: int | None  # only while the job has no offset
+
+
+@dataclass(frozen=True)
+class DeadJob:
+    """Describes the death of a job to the hook `on_dead`."""
+
+    id: str
+    queue: str
+    task: str
+    key: str | None
+    headers: dict[str, str]
+    error: str  # of the last attempt, or the reason for the death if that attempt has reported none
+    attempts: int  # the number of times that the job was claimed
+    died_at: datetime  # a job that is retried by hand can die again
 
 
 @dataclass(frozen=True)
@@ -8785,230 +8758,93 @@ def _emitted_value(record: Record) -> Any:
     )
 
 
-# ---- _tasks/recorder.py
+# ---- _tasks/crons.py
 
-StepNames = tuple[str, ...]  # the steps inside which a call is made, the outermost first
-NOT_STORED: Any = object()
-_OUTSIDE_STEPS = ""  # no step has this name
+ACTIVE_MARK = "active"
 
 
-class EmittedValue(NamedTuple):
-    data: bytes | None
-    enclosing: StepNames
-    lost: bytes | None = None  # describes what JSON has removed from a value that TypeScript emitted
+class DeclaredCron(NamedTuple):
+    schedule: str | Duration
+    record: Record
+    zone: str
+    skip_while: str
 
-
-def _copy_of(record: Record, enclosing: StepNames) -> EmittedValue:
-    return EmittedValue(record.value, enclosing, dict(record.headers).get("lost"))
-
-
-class StepValue(NamedTuple):
-    name: str
-    data: bytes
-    enclosing: StepNames
-    lost: bytes | None = None  # describes what JSON has removed from the value
-
-
-class StepFailure(NamedTuple):
-    name: str
-    error: dict[str, Any] | None  # None voids the stored failure
-
-
-class ReplayedStep(NamedTuple):
-    name: str
-    enclosing: StepNames
-
-
-JournalChange = EmittedValue | StepValue | StepFailure | ReplayedStep
-
-
-def superseded() -> Error:
-    return Error(Code.FENCED, "this attempt no longer holds the job, so it cannot run steps or emit output")
-
-
-class Recorder:
-    _history: JobHistory  # set by `open`
-
-    def __init__(self, store: JournalStore, log_uid: bytes, job: Job):
-        self._store, self._log_uid, self._job = store, log_uid.hex(), job
-        self._checkpoint_key = checkpoint_key_of(job.record)
-        self._output_key = output_key_of(self._log_uid, job.record.offset)
-        self._seq = self._since = 0
-        self._records: list[Record] = []  # the next append
-        self.is_open = self._has_reset = self._are_steps_counted = False
-        self._counts: dict[str, tuple[int, int]] = {}  # the number of a step's values, and their start
-        self._unstored: set[str] = set()  # top-level steps whose values no checkpoint covers
-        self._awaited: set[str] = set()  # stored top-level steps with values, until they are replayed
-        self._replayed: set[str] = set()
-        # While the attempt keeps the earlier output, this lists the replayed steps that it has not copied.
-        self._uncopied: list[str] | None = None
-
-    async def open(self) -> None:
-        """Marks the job, and then keeps or resets the output of earlier attempts."""
-        history = self._history = await self._mark()
-        steps = history.steps.values()
-        self._are_steps_counted = all(step.emitted is not None for step in steps)
-        self._awaited = {step.name for step in steps if step.emitted and not step.is_nested}
-        if await history.can_keep_output(self._log_uid):
-            self._uncopied, self._has_reset = [], bool(self._awaited)
-        elif history.next_seq > 0:
-            await history.load_output()
-            self._add_reset()
-            await self._append()
-        self.is_open = True
-
-    def find(self, name: str) -> Any:
-        """Returns the decoded record of a stored step, a `StepFailure`, or NOT_STORED."""
-        self._check_history()
-        step, error = self._history.steps.get(name), self._history.failures.get(name)
-        if step is not None:
-            return decode_json(step.record.value)
-        return NOT_STORED if error is None else StepFailure(name, error)
-
-    async def write(self, changes: list[JournalChange]) -> None:
-        for change in changes:
-            if isinstance(change, EmittedValue):
-                await self._emit(change)
-            elif isinstance(change, ReplayedStep):
-                await self._replay(change)
-            elif isinstance(change, StepFailure):
-                self._add_failure(change)
-            else:
-                self._add_step(change)
-        await self._append()
-
-    async def confirm(self) -> None:
-        """Keeps a worker that was frozen from starting a step that a newer attempt has already stored."""
-        if (await self._store.read(self._checkpoint_key, self._since, 1)).records:
-            raise superseded()
-
-    @property
-    def keeps_skipped_steps(self) -> bool:
-        """The output has values of a step that this attempt has not reached."""
-        return self._uncopied is not None and bool(self._awaited)
-
-    async def drop_skipped_steps(self) -> None:
-        """Removes those values, because the task has returned without reaching their steps."""
-        await self._history.load_output()
-        if self._history.is_complete:
-            await self._rewrite_output()
-            await self._append()
-
-    async def remove_partial_output(self) -> None:
-        """Replaces `open` in a retry that has used no step and has emitted nothing."""
-        if any(map(is_output_value, await self._store.read_last(self._output_key))):
-            history = await self._read_history()
-            if not await history.can_keep_output(self._log_uid):
-                await self._mark()
-                self._add_reset()
-                await self._append()
-
-    async def _read_history(self) -> JobHistory:
-        page = await self._store.read_checkpoints(self._checkpoint_key)
-        history, self._since = JobHistory(self._store, self._job.record.offset, page), page.next_offset
-        if any(mark.log_uid == self._log_uid and mark.fence > self._job.fence for mark in history.marks):
-            raise superseded()
-        if not page.records and page.log_start > 0 and await self._store.has_expired():
-            history.next_seq, history.is_complete = 1, False  # records the gap for all later attempts
-        return history
-
-    async def _mark(self) -> JobHistory:
-        """The output key is no condition, or the output of an older attempt could starve this one."""
-        key = self._checkpoint_key
-        while True:
-            history = await self._read_history()
-            mark = encode_json({"seq": history.next_seq, "fence": self._job.fence, "logUid": self._log_uid})
-            try:
-                self._since = await self._store.append([Record(mark, key)], [key], self._since)
-            except KeyChanged:
-                continue
-            self._seq = history.next_seq + 1
-            return history
-
-    def _check_history(self) -> None:
-        if not self._history.is_complete:
-            raise Dead("the job's checkpoints may have been deleted, so a finished step could run again")
-
-    async def _emit(self, value: EmittedValue) -> None:
-        if self.keeps_skipped_steps:
-            await self._rewrite_output()
-        self._add_value(value)
-        self._unstored.add(value.enclosing[0] if value.enclosing else _OUTSIDE_STEPS)
-        for name in value.enclosing:
-            count, start = self._counts.get(name, (0, self._since))
-            self._counts[name] = count + 1, start
-
-    async def _replay(self, replayed: ReplayedStep) -> None:
-        step = self._history.steps[replayed.name]
-        if step.emitted == 0 or step.name in self._replayed:
-            return
-        self._replayed.add(step.name)
-        if replayed.enclosing or step.name not in self._awaited:
-            if step.output is None:
-                await self._history.load_output()
-                self._check_history()
-            for record in step.output or []:
-                await self._emit(_copy_of(record, replayed.enclosing))
-            return
-        self._awaited.remove(step.name)
-        if self._uncopied is None:
-            self._copy_output(step.name)
+    def matches(self, stored: Cron) -> bool:
+        schedule, zone = self.schedule, self.zone
+        if isinstance(schedule, str):  # the server stores an expression in a normal form
+            words = schedule.split()
+            if words and not zone and "TZ=" in words[0]:
+                zone = words.pop(0).partition("=")[2]
+            schedule = " ".join(words)
         else:
-            self._uncopied.append(step.name)
+            schedule = timedelta(milliseconds=milliseconds("a schedule", schedule, 366))
+        return (
+            schedule == stored.schedule
+            and (zone or "UTC") == (stored.zone or "UTC")
+            and self.skip_while == (stored.skip_while or "")
+            and stored.record is not None
+            and _with_mark(self.record, ACTIVE_MARK) == encode(stored.record)
+        )
 
-    async def _rewrite_output(self) -> None:
-        """Stops keeping the earlier output, because this attempt has taken another path."""
-        await self._history.load_output()
-        self._check_history()
-        names, self._uncopied, self._has_reset = self._uncopied or [], None, False
-        self._add_reset()
-        for name in names:
-            self._copy_output(name)
+    def store(self, log: str, name: str, mark: str) -> Operation[None]:
+        try:
+            record = _with_mark(self.record, mark)
+            yield from set_cron(log, name, self.schedule, record, self.zone, self.skip_while)
+        except Refused as error:
+            error.args = (f'the cron "{name}": {error}',)
+            raise
 
-    def _copy_output(self, name: str) -> None:
-        for record in self._history.steps[name].output or []:
-            self._add_value(_copy_of(record, ()))
 
-    def _add_step(self, step: StepValue) -> None:
-        count, start = self._counts.pop(step.name, (0, 0))
-        entry = b'{"seq":%d,"step":%b,"value":%b' % (self._seq, encode_json(step.name), step.data)
-        if step.lost is not None:
-            entry += b',"lost":%b' % step.lost
-        entry += b',"emitted":%d,"from":%d' % (count, start) if count else b',"emitted":0'
-        if step.enclosing:
-            entry += b',"nested":true'
-        else:
-            self._unstored.discard(step.name)
-        lacks_values = self._awaited and self._uncopied is None
-        if self._are_steps_counted and self._history.is_complete and not (self._unstored or lacks_values):
-            entry += b',"outputComplete":true'
-        self._seq += 1
-        self._records.append(Record(entry + b"}", self._checkpoint_key))
+def mark_of(stored: Cron | None) -> str | None:
+    return None if stored is None or stored.record is None else header_text(stored.record, CRON_MARK_HEADER)
 
-    def _add_failure(self, failure: StepFailure) -> None:
-        """The record repeats the mark, because TypeScript in release 0.10 reads it as one in any case."""
-        mark = {"seq": self._seq, "fence": self._job.fence, "logUid": self._log_uid}
-        entry = encode_json({**mark, "failed": failure.name, "error": failure.error})
-        self._seq += 1
-        self._records.append(Record(entry, self._checkpoint_key))
 
-    def _add_reset(self) -> None:
-        if not self._has_reset:
-            self._has_reset = True
-            self._records.append(Record(b"null", self._output_key, headers={"type": "reset"}))
+def retired_from(mark: str | None) -> int | None:
+    """Returns the offset from which a retired cron's runs are snoozed, or None for any other mark."""
+    match = re.fullmatch(r"retired/([0-9]+)", mark or "")
+    return int(match[1]) if match else None
 
-    def _add_value(self, value: EmittedValue) -> None:
-        self._add_reset()
-        steps = {"steps": encode_json(value.enclosing)} if value.enclosing else {}
-        lost = {} if value.lost is None else {"lost": value.lost}
-        headers = {"type": b"value", **steps, **lost}
-        self._records.append(Record(value.data, self._output_key, headers=headers))
 
-    async def _append(self) -> None:
-        records, self._records = self._records, []
-        if records:
-            keys = [self._checkpoint_key, self._output_key]
-            self._since = await self._store.append(records, keys, self._since)
+def apply_crons(log: str, declared: Mapping[str, DeclaredCron], warn: Warn) -> Operation[list[Cron]]:
+    """Stores the declared crons, and retires the other marked ones. Returns those retired earlier."""
+    stored = {each.name: each for each in (yield from list_crons(log, True))}
+    for name, each in list(declared.items()):
+        if name not in stored or not each.matches(stored[name]):
+            yield from each.store(log, name, ACTIVE_MARK)
+    undeclared = [each for each in stored.values() if each.name not in declared]
+    for other in undeclared:
+        if mark_of(other) == ACTIVE_MARK:
+            yield from retire_cron(
+                log, other, 0 if other.last_offset is None else other.last_offset + 1, warn
+            )
+    return [each for each in undeclared if retired_from(mark_of(each)) is not None]
+
+
+def retire_cron(log: str, stored: Cron, from_offset: int, warn: Warn) -> Operation[bool]:
+    """Changes only the mark. Returns False if that is refused, which must not stop a worker."""
+    assert stored.record is not None, "a marked cron has a record"
+    definition = DeclaredCron(stored.schedule, stored.record, stored.zone, stored.skip_while or "")
+    try:
+        yield from definition.store(log, stored.name, f"retired/{from_offset}")
+    except Refused as error:
+        if error.retriable:
+            raise
+        warn(f"could not retire {error}")
+        return False
+    return True
+
+
+def recreate_crons(log: str, declared: Mapping[str, DeclaredCron]) -> Operation[None]:
+    """Recreates each vanished cron as retired, because a newer release may have removed it."""
+    stored = {each.name for each in (yield from list_crons(log, False))}
+    for name, each in list(declared.items()):
+        if name not in stored:
+            yield from each.store(log, name, "retired/0")
+
+
+def _with_mark(record: Record, mark: str) -> bytes:
+    headers = [header for header in record.headers if header[0] != CRON_MARK_HEADER]
+    return encode(record._replace(headers=[*headers, (CRON_MARK_HEADER, mark)]))
 
 
 # ---- _tasks/retired_runs.py
@@ -9369,6 +9205,531 @@ def _is_same(wanted: Any, stored: Any) -> bool:
     if isinstance(wanted, Mapping):
         return all(stored.get(label) == value for label, value in wanted.items())
     return wanted is None or bool(wanted == stored)
+
+
+# ---- _tasks/dead_hooks.py
+
+# With the default backoff, a failing hook is retried for about 80 minutes.
+_HOOK_SETTINGS: GroupSettings = {"max_attempts": 25, "job_timeout": 600}
+_RESUME_SECONDS = 3600  # a hook that is declared again within this time, as after a rollback, misses no death
+
+
+class DeadHooks:
+    """The hooks of a queue, for one worker or one call of `setup`."""
+
+    def __init__(self, owner: BaseQueue[Any], log_uid: bytes):
+        self.owner, self.log_uid = owner, log_uid
+        self.dead_log = ""
+        self.has_undeclared = False  # workers of another release still run a hook that this one lacks
+        self._tasks = [name for name, task in owner._tasks.items() if task._on_dead is not None]
+        # This log receives the dead letters whose hook has failed. It also marks the groups of the queue.
+        self._failures_log = f"{owner.name}.{TASK_GROUP}.hooks"
+        self._dead_log_uid = ""  # when the hooks were first registered
+
+    def apply(self, warn: Warn) -> Operation[None]:
+        """Creates the groups of the declared hooks, and deletes those of other hooks that have no worker."""
+        self.dead_log = (yield from describe_group(self.owner.name, TASK_GROUP)).dead_log
+        for task in self._tasks:
+            yield from self.register(task)
+        try:
+            yield from self.remove_undeclared()
+        except Refused as error:
+            if error.code != Code.FORBIDDEN:
+                raise
+            warn(f"the group of a removed hook on_dead could not be deleted: {error}")
+
+    def companions(self) -> list[Companion]:
+        return [Companion(self.dead_log, self._group_of(task), _Hook(self, task)) for task in self._tasks]
+
+    def register(self, task: str) -> Operation[LogInfo]:
+        try:
+            return (yield from self._register(self._group_of(task)))
+        except Refused as error:
+            if error.code == Code.FORBIDDEN:
+                error.args = (
+                    f"the hook on_dead of the task {task!r} cannot be registered: {error}; "
+                    "call queue.setup() once with the permission admin, "
+                    f"and give workers consume on {self.dead_log}",
+                )
+            raise
+
+    def remove_undeclared(self) -> Operation[None]:
+        declared = {self._group_of(task) for task in self._tasks}
+        listing = list_groups(self.dead_log)
+        groups = (yield from unless_refused(listing, Code.FORBIDDEN, Code.LOG_NOT_FOUND)) or []
+        undeclared = [
+            each for each in groups if each.dead_log == self._failures_log and each.name not in declared
+        ]
+        self.has_undeclared = any(group.worker_count for group in undeclared)
+        for group in undeclared:
+            if group.worker_count == 0:
+                journal = yield from self.owner._setup.create_journal()
+                info = yield from describe_log(KnownLogs(), self.dead_log)
+                record = Record(b"%d" % group.lowest_offset, _position_key(info, group.name))
+                pin = pin_of_uid(bytes.fromhex(journal.uid))
+                yield from ProducerPool(journal.name, pin, allows_duplicates=True).append(encode(record))
+                yield from unless_refused(delete_group(self.dead_log, group.name), Code.GROUP_NOT_FOUND)
+
+    def _register(self, group: str) -> Operation[LogInfo]:
+        log = self.dead_log
+        info = yield from unless_refused(describe_log(KnownLogs(), log), Code.LOG_NOT_FOUND)
+        if info is None:  # the server would recreate the log only with its next dead letter
+            yield from create_log(KnownLogs(), log, False)
+            info = yield from describe_log(KnownLogs(), log)
+        self._dead_log_uid = self._dead_log_uid or info.uid
+        if (yield from unless_refused(describe_group(log, group), Code.GROUP_NOT_FOUND)) is None:
+            start = yield from self._start_of(info, group)
+            settings: GroupSettings = {**_HOOK_SETTINGS, "dead_log": self._failures_log, "start": start}
+            yield from unless_refused(
+                send(define_group_request(log, group, settings)), Code.GROUP_EXISTS
+            )
+        return info
+
+    def _start_of(self, info: LogInfo, group: str) -> Operation[Any]:
+        if info.uid != self._dead_log_uid:
+            return "earliest"
+        reading = KeyReader(journal_log_of(self.owner.name), _position_key(info, group)).read_all()
+        removals = yield from unless_refused(reading, Code.LOG_NOT_FOUND, Code.NO_KEY_INDEX)
+        if not removals or time.time() - removals[-1].append_time / 1000 >= _RESUME_SECONDS:
+            return "latest"
+        return max(info.log_start, removals[-1].json())
+
+    def _group_of(self, task: str) -> str:
+        """Several queues can share a dead-letter log, and a task's name can be as long as a group's."""
+        return f"on-dead.{task[:150]}.{hashlib.sha256(f'{self.owner.name}/{task}'.encode()).hexdigest()[:8]}"
+
+
+class _Hook(Dispatcher):
+    """The hook's group receives every dead letter of its log, and skips those of other tasks."""
+
+    def __init__(self, hooks: DeadHooks, task: str):
+        self._hooks, self._task = hooks, task
+
+    async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
+        info = await session.run(session.router.on_any_cluster(lambda: self._hooks.register(self._task)))
+        return pin_of_uid(bytes.fromhex(info.uid))
+
+    async def maintain(self, session: Session, log: str) -> None:
+        """A claim notices a group that has vanished."""
+
+    def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
+        return self._handle
+
+    def label_of(self, pin: bytes, job: Job) -> str:
+        return f"queue {self._hooks.owner.name}, on_dead of the task {self._task!r}, attempt {job.attempt}"
+
+    def _handle(self, job: Job) -> Any:
+        owner, letter = self._hooks.owner, job.record
+
+        def fact(name: str) -> str:
+            return header_text(letter, f"dead-{name}") or ""
+
+        if (fact("log"), fact("group"), fact("record")) != (owner.name, TASK_GROUP, "whole"):
+            return None
+        end = [name for name, _ in letter.headers].index("dead-record") + 1
+        record = letter._replace(headers=list(letter.headers)[end:])
+        if header_text(record, "task") != self._task:
+            return None
+        job_id = JobRef(bytes.fromhex(fact("log-uid")) or self._hooks.log_uid, int(fact("offset"))).id
+        error, died_at = fact("error") or fact("reason"), datetime_of(letter.append_time)
+        return owner._tasks[self._task]._report_death(record, job_id, error, int(fact("attempts")), died_at)
+
+
+def _position_key(dead_log: LogInfo, group: str) -> bytes:
+    return f"hook/{dead_log.uid}/{group}".encode()
+
+
+# ---- _tasks/cancellation.py
+
+class CancellationWatch:
+    """Must be created and used in one asyncio task."""
+
+    def __init__(self) -> None:
+        self.was_raised = False
+        self._requests_at_start = _cancel_requests()
+
+    def is_pending(self) -> bool:
+        """Includes a cancel that a child task has swallowed, but no inner timeout."""
+        return _cancel_requests() > self._requests_at_start
+
+    @types.coroutine
+    def run[T](self, work: Awaitable[T]) -> Generator[Any, None, T]:
+        """Awaits the work in the caller's task, whose context and cancel scopes it may rely on."""
+        coroutine = _awaiting(work)
+        thrown: BaseException | None = None
+        while True:
+            try:
+                awaited = coroutine.send(None) if thrown is None else coroutine.throw(thrown)
+            except StopIteration as finished:
+                return cast(T, finished.value)
+            try:
+                thrown = None
+                yield awaited
+            except BaseException as error:
+                thrown = error
+                self.was_raised |= isinstance(error, asyncio.CancelledError)
+
+
+async def _awaiting[T](work: Awaitable[T]) -> T:
+    return await work
+
+
+def _cancel_requests() -> int:
+    task = asyncio.current_task()
+    return 0 if task is None else task.cancelling()
+
+
+# ---- _tasks/history.py
+
+_PAGE_RECORDS_MAX = 65535
+_UNCOUNTED_VALUES = 64  # the first guess for a step that release 0.6 has stored without a count
+
+
+class JournalPage(NamedTuple):
+    records: list[Record]
+    next_offset: int
+    log_start: int
+
+
+class JournalStore(typing.Protocol):
+    """The log with checkpoints and output, as one attempt sees it. All reads are linearizable."""
+
+    async def read_checkpoints(self, key: bytes) -> JournalPage:
+        """Returns all records of a key. It must precede `read` and `append`."""
+
+    async def read(self, key: bytes, start: int, limit: int) -> JournalPage:
+        """Returns up to `limit` records. Raises OFFSET_OUT_OF_RANGE if `start` was trimmed."""
+
+    async def read_last(self, key: bytes) -> list[Record]:
+        """Returns the key's last record, if it has one. It does not create the log."""
+
+    async def append(self, records: list[Record], keys: list[bytes], since: int) -> int:
+        """Returns the next offset. Raises KeyChanged if one of `keys` has a record at `since` or later."""
+
+    async def has_expired(self) -> bool:
+        """Returns True if retention may have deleted all checkpoints of the job."""
+
+
+class AttemptMark(NamedTuple):
+    offset: int
+    fence: int
+    log_uid: str
+
+
+@dataclass
+class StoredStep:
+    name: str
+    record: Record
+    mark: AttemptMark  # of the attempt that stored the step
+    start: int  # no value of the step has a lower offset
+    emitted: int | None  # the number of its values; None if release 0.6 stored the step
+    is_nested: bool
+    is_output_complete: bool  # the output then had exactly the values of all stored top-level steps
+    output: list[Record] | None = None  # None until the values are loaded
+
+
+class JobHistory:
+    def __init__(self, store: JournalStore, job_offset: int, page: JournalPage):
+        self._store, self._job_offset = store, job_offset
+        self._first_offset = page.records[0].offset if page.records else 0
+        self.marks: list[AttemptMark] = []
+        self.steps: dict[str, StoredStep] = {}
+        self.failures: dict[str, dict[str, Any] | None] = {}  # the caught errors; None if voided
+        self._last_step: StoredStep | None = None
+        self.next_seq = 0
+        for record in page.records:
+            self._add(record)
+        self.is_complete = self.next_seq == len(page.records)  # otherwise checkpoints were deleted
+
+    async def can_keep_output(self, log_uid: str) -> bool:
+        """Returns True if the output is still as complete as the last step's record says."""
+        last = self._last_step
+        if not (self.is_complete and last and last.is_output_complete and last.mark.log_uid == log_uid):
+            return False
+        page = await self._read_output(last.mark, last.record.offset, 1)
+        return page is not None and not page.records
+
+    async def load_output(self) -> None:
+        """Loads the values of all steps. If some were deleted, the history is no longer complete."""
+        wanted = [step for step in self.steps.values() if step.output is None and step.emitted != 0]
+        for mark, steps in itertools.groupby(wanted, lambda step: step.mark):
+            self.is_complete = self.is_complete and await self._load(mark, list(steps))
+
+    def _add(self, record: Record) -> None:
+        entry = decode_json(record.value)
+        self.next_seq = entry["seq"] + 1
+        if "failed" in entry:
+            self.failures[entry["failed"]] = entry["error"]
+        elif "fence" in entry:
+            self.marks.append(AttemptMark(record.offset, entry["fence"], entry["logUid"]))
+        elif "step" in entry and self.marks:
+            self._last_step = self.steps[entry["step"]] = StoredStep(
+                name=entry["step"],
+                record=record,
+                mark=self.marks[-1],
+                start=entry.get("from", self.marks[-1].offset),
+                emitted=entry.get("emitted"),
+                is_nested=entry.get("nested", False),
+                is_output_complete=entry.get("outputComplete", False),
+            )
+
+    async def _load(self, mark: AttemptMark, steps: list[StoredStep]) -> bool:
+        """Reads only near the records of one attempt, so that the output of the others costs nothing."""
+        found: dict[str, list[Record]] = {step.name: [] for step in steps}
+        start, end = min(step.start for step in steps), max(step.record.offset for step in steps)
+        limit = 1 + sum(step.emitted or _UNCOUNTED_VALUES for step in steps)
+        while start < end and any(len(found[step.name]) != step.emitted for step in steps):
+            page = await self._read_output(mark, start, min(limit, _PAGE_RECORDS_MAX))
+            if page is None:
+                return False
+            for record in page.records:
+                for name in decode_json(dict(record.headers).get("steps")) or []:
+                    if name in found and record.offset < self.steps[name].record.offset:
+                        found[name].append(record)
+            start, limit = page.next_offset, 2 * limit
+        for step in steps:
+            step.output = found[step.name]
+        return all(len(found[step.name]) >= (step.emitted or 0) for step in steps)
+
+    async def _read_output(self, mark: AttemptMark, start: int, limit: int) -> JournalPage | None:
+        """Returns None if retention has deleted records since the checkpoints were read."""
+        try:
+            page = await self._store.read(output_key_of(mark.log_uid, self._job_offset), start, limit)
+        except Refused as error:
+            if error.code != Code.OFFSET_OUT_OF_RANGE:
+                raise
+            return None
+        return None if page.log_start > self._first_offset else page
+
+
+def is_output_value(record: Record) -> bool:
+    return header_text(record, "type") == "value"
+
+
+# ---- _tasks/recorder.py
+
+StepNames = tuple[str, ...]  # the steps inside which a call is made, the outermost first
+NOT_STORED: Any = object()
+_OUTSIDE_STEPS = ""  # no step has this name
+
+
+class EmittedValue(NamedTuple):
+    data: bytes | None
+    enclosing: StepNames
+    lost: bytes | None = None  # describes what JSON has removed from a value that TypeScript emitted
+
+
+def _copy_of(record: Record, enclosing: StepNames) -> EmittedValue:
+    return EmittedValue(record.value, enclosing, dict(record.headers).get("lost"))
+
+
+class StepValue(NamedTuple):
+    name: str
+    data: bytes
+    enclosing: StepNames
+    lost: bytes | None = None  # describes what JSON has removed from the value
+
+
+class StepFailure(NamedTuple):
+    name: str
+    error: dict[str, Any] | None  # None voids the stored failure
+
+
+class ReplayedStep(NamedTuple):
+    name: str
+    enclosing: StepNames
+
+
+JournalChange = EmittedValue | StepValue | StepFailure | ReplayedStep
+
+
+def superseded() -> Error:
+    return Error(Code.FENCED, "this attempt no longer holds the job, so it cannot run steps or emit output")
+
+
+class Recorder:
+    _history: JobHistory  # set by `open`
+
+    def __init__(self, store: JournalStore, log_uid: bytes, job: Job):
+        self._store, self._log_uid, self._job = store, log_uid.hex(), job
+        self._checkpoint_key = checkpoint_key_of(job.record)
+        self._output_key = output_key_of(self._log_uid, job.record.offset)
+        self._seq = self._since = 0
+        self._records: list[Record] = []  # the next append
+        self.is_open = self._has_reset = self._are_steps_counted = False
+        self._counts: dict[str, tuple[int, int]] = {}  # the number of a step's values, and their start
+        self._unstored: set[str] = set()  # top-level steps whose values no checkpoint covers
+        self._awaited: set[str] = set()  # stored top-level steps with values, until they are replayed
+        self._replayed: set[str] = set()
+        # While the attempt keeps the earlier output, this lists the replayed steps that it has not copied.
+        self._uncopied: list[str] | None = None
+
+    async def open(self) -> None:
+        """Marks the job, and then keeps or resets the output of earlier attempts."""
+        history = self._history = await self._mark()
+        steps = history.steps.values()
+        self._are_steps_counted = all(step.emitted is not None for step in steps)
+        self._awaited = {step.name for step in steps if step.emitted and not step.is_nested}
+        if await history.can_keep_output(self._log_uid):
+            self._uncopied, self._has_reset = [], bool(self._awaited)
+        elif history.next_seq > 0:
+            await history.load_output()
+            self._add_reset()
+            await self._append()
+        self.is_open = True
+
+    def find(self, name: str) -> Any:
+        """Returns the decoded record of a stored step, a `StepFailure`, or NOT_STORED."""
+        self._check_history()
+        step, error = self._history.steps.get(name), self._history.failures.get(name)
+        if step is not None:
+            return decode_json(step.record.value)
+        return NOT_STORED if error is None else StepFailure(name, error)
+
+    async def write(self, changes: list[JournalChange]) -> None:
+        for change in changes:
+            if isinstance(change, EmittedValue):
+                await self._emit(change)
+            elif isinstance(change, ReplayedStep):
+                await self._replay(change)
+            elif isinstance(change, StepFailure):
+                self._add_failure(change)
+            else:
+                self._add_step(change)
+        await self._append()
+
+    async def confirm(self) -> None:
+        """Keeps a worker that was frozen from starting a step that a newer attempt has already stored."""
+        if (await self._store.read(self._checkpoint_key, self._since, 1)).records:
+            raise superseded()
+
+    @property
+    def keeps_skipped_steps(self) -> bool:
+        """The output has values of a step that this attempt has not reached."""
+        return self._uncopied is not None and bool(self._awaited)
+
+    async def drop_skipped_steps(self) -> None:
+        """Removes those values, because the task has returned without reaching their steps."""
+        await self._history.load_output()
+        if self._history.is_complete:
+            await self._rewrite_output()
+            await self._append()
+
+    async def remove_partial_output(self) -> None:
+        """Replaces `open` in a retry that has used no step and has emitted nothing."""
+        if any(map(is_output_value, await self._store.read_last(self._output_key))):
+            history = await self._read_history()
+            if not await history.can_keep_output(self._log_uid):
+                await self._mark()
+                self._add_reset()
+                await self._append()
+
+    async def _read_history(self) -> JobHistory:
+        page = await self._store.read_checkpoints(self._checkpoint_key)
+        history, self._since = JobHistory(self._store, self._job.record.offset, page), page.next_offset
+        if any(mark.log_uid == self._log_uid and mark.fence > self._job.fence for mark in history.marks):
+            raise superseded()
+        if not page.records and page.log_start > 0 and await self._store.has_expired():
+            history.next_seq, history.is_complete = 1, False  # records the gap for all later attempts
+        return history
+
+    async def _mark(self) -> JobHistory:
+        """The output key is no condition, or the output of an older attempt could starve this one."""
+        key = self._checkpoint_key
+        while True:
+            history = await self._read_history()
+            mark = encode_json({"seq": history.next_seq, "fence": self._job.fence, "logUid": self._log_uid})
+            try:
+                self._since = await self._store.append([Record(mark, key)], [key], self._since)
+            except KeyChanged:
+                continue
+            self._seq = history.next_seq + 1
+            return history
+
+    def _check_history(self) -> None:
+        if not self._history.is_complete:
+            raise Dead("the job's checkpoints may have been deleted, so a finished step could run again")
+
+    async def _emit(self, value: EmittedValue) -> None:
+        if self.keeps_skipped_steps:
+            await self._rewrite_output()
+        self._add_value(value)
+        self._unstored.add(value.enclosing[0] if value.enclosing else _OUTSIDE_STEPS)
+        for name in value.enclosing:
+            count, start = self._counts.get(name, (0, self._since))
+            self._counts[name] = count + 1, start
+
+    async def _replay(self, replayed: ReplayedStep) -> None:
+        step = self._history.steps[replayed.name]
+        if step.emitted == 0 or step.name in self._replayed:
+            return
+        self._replayed.add(step.name)
+        if replayed.enclosing or step.name not in self._awaited:
+            if step.output is None:
+                await self._history.load_output()
+                self._check_history()
+            for record in step.output or []:
+                await self._emit(_copy_of(record, replayed.enclosing))
+            return
+        self._awaited.remove(step.name)
+        if self._uncopied is None:
+            self._copy_output(step.name)
+        else:
+            self._uncopied.append(step.name)
+
+    async def _rewrite_output(self) -> None:
+        """Stops keeping the earlier output, because this attempt has taken another path."""
+        await self._history.load_output()
+        self._check_history()
+        names, self._uncopied, self._has_reset = self._uncopied or [], None, False
+        self._add_reset()
+        for name in names:
+            self._copy_output(name)
+
+    def _copy_output(self, name: str) -> None:
+        for record in self._history.steps[name].output or []:
+            self._add_value(_copy_of(record, ()))
+
+    def _add_step(self, step: StepValue) -> None:
+        count, start = self._counts.pop(step.name, (0, 0))
+        entry = b'{"seq":%d,"step":%b,"value":%b' % (self._seq, encode_json(step.name), step.data)
+        if step.lost is not None:
+            entry += b',"lost":%b' % step.lost
+        entry += b',"emitted":%d,"from":%d' % (count, start) if count else b',"emitted":0'
+        if step.enclosing:
+            entry += b',"nested":true'
+        else:
+            self._unstored.discard(step.name)
+        lacks_values = self._awaited and self._uncopied is None
+        if self._are_steps_counted and self._history.is_complete and not (self._unstored or lacks_values):
+            entry += b',"outputComplete":true'
+        self._seq += 1
+        self._records.append(Record(entry + b"}", self._checkpoint_key))
+
+    def _add_failure(self, failure: StepFailure) -> None:
+        """The record repeats the mark, because TypeScript in release 0.10 reads it as one in any case."""
+        mark = {"seq": self._seq, "fence": self._job.fence, "logUid": self._log_uid}
+        entry = encode_json({**mark, "failed": failure.name, "error": failure.error})
+        self._seq += 1
+        self._records.append(Record(entry, self._checkpoint_key))
+
+    def _add_reset(self) -> None:
+        if not self._has_reset:
+            self._has_reset = True
+            self._records.append(Record(b"null", self._output_key, headers={"type": "reset"}))
+
+    def _add_value(self, value: EmittedValue) -> None:
+        self._add_reset()
+        steps = {"steps": encode_json(value.enclosing)} if value.enclosing else {}
+        lost = {} if value.lost is None else {"lost": value.lost}
+        headers = {"type": b"value", **steps, **lost}
+        self._records.append(Record(value.data, self._output_key, headers=headers))
+
+    async def _append(self) -> None:
+        records, self._records = self._records, []
+        if records:
+            keys = [self._checkpoint_key, self._output_key]
+            self._since = await self._store.append(records, keys, self._since)
 
 
 # ---- _tasks/journal.py
@@ -9949,11 +10310,7 @@ class BaseTaskJob:
     @property
     def headers(self) -> dict[str, str]:
         """The headers from `enqueue` and its hook."""
-        return {
-            name: value.decode(errors="replace")
-            for name, value in self.record.headers
-            if name not in ("task", NONCE_HEADER, LOST_HEADER, CRON_MARK_HEADER)
-        }
+        return own_headers(self.record)
 
     def step_key(self, name: str) -> str:
         """Returns an idempotency key for a step's side effect. It is the same in every attempt of the job."""
@@ -10248,6 +10605,86 @@ class AsyncTaskJob(BaseTaskJob):
         return result
 
 
+# ---- _tasks/limits.py
+
+MAX_ATTEMPTS_DEFAULT = 10
+_DELAY_MS_DEFAULT, _MAX_DELAY_MS_DEFAULT = 1000, 300_000
+_TIMEOUT_MS_MIN = 100
+
+
+class TaskLimits(TypedDict, total=False):
+    """The keyword arguments of `queue.task` that override the queue's settings of the same names."""
+
+    max_attempts: int | None  # attempts that crash their worker count
+    delay: Duration | None
+    max_delay: Duration | None
+    job_timeout: Duration | None
+
+
+class RepeatedDeath(Dead):
+    """Its text is the error of an earlier attempt, and is stored as it is."""
+
+    is_verbatim = True
+
+
+def parse_limits(task: str, own: Mapping[str, Any], queue: Mapping[str, Any]) -> AttemptLimits | None:
+    """Returns None if the task sets no limit. Raises ValueError if a limit exceeds the queue's."""
+    if all(own.get(name) is None for name in TaskLimits.__annotations__):
+        return None
+
+    def check(option: str, value: float, limit: float) -> float:
+        if value > limit:
+            raise ValueError(
+                f"{option} of the task {task!r} must be at most the queue's {limit:g}, "
+                f"not {own[option] or '0 (no limit)'}; raise the queue's {option}"
+            )
+        return value
+
+    max_attempts = timeout = math.inf
+    if own.get("max_attempts") is not None:
+        limit = queue.get("max_attempts") or MAX_ATTEMPTS_DEFAULT
+        max_attempts = check("max_attempts", ranged("max_attempts", own["max_attempts"], 1, 10_000), limit)
+    if (timeout_ms := _ms_of(own, "job_timeout")) is not None:
+        if 0 < timeout_ms < _TIMEOUT_MS_MIN:
+            raise ValueError(f"job_timeout must be at least 0.1 seconds, not {own['job_timeout']}")
+        longest = (_ms_of(queue, "job_timeout") or math.inf) / 1000
+        timeout = check("job_timeout", timeout_ms / 1000 or math.inf, longest)
+    return AttemptLimits(max_attempts, timeout, _backoff_of(task, own, queue))
+
+
+def _backoff_of(task: str, own: Mapping[str, Any], queue: Mapping[str, Any]) -> tuple[int, int] | None:
+    """An omitted delay is the queue's, adjusted to fit the given one."""
+    first, longest = _ms_of(own, "delay"), _ms_of(own, "max_delay")
+    if first is None:
+        if longest is None:
+            return None
+        inherited = _ms_of(queue, "delay")
+        first = min(longest, _DELAY_MS_DEFAULT if inherited is None else inherited)
+    if longest is None:
+        inherited = _ms_of(queue, "max_delay")
+        longest = max(first, _MAX_DELAY_MS_DEFAULT if inherited is None else inherited)
+    if first > longest:
+        raise ValueError(
+            f"delay of the task {task!r} must be at most its max_delay {own['max_delay']}, not {own['delay']}"
+        )
+    return first, longest
+
+
+def _ms_of(options: Mapping[str, Any], name: str) -> int | None:
+    return None if options.get(name) is None else milliseconds(name, options[name], 7)
+
+
+async def refuse_exhausted(session: Session, lease: Lease) -> NoReturn:
+    """Makes a job dead whose last attempt has crashed, or has failed on a worker without its limits."""
+    job = lease.job
+    target = job_target(KnownLogs.only(job.log, lease.pin), job.log, TASK_GROUP, job.record.offset)
+    try:
+        last_error = (await session.waits.wait(target, lambda: 0, math.inf)).error
+    except Error:
+        last_error = ""
+    raise RepeatedDeath(last_error or f"the worker of attempt {job.attempt - 1} crashed or lost its lease")
+
+
 # ---- _tasks/dispatch.py
 
 _REPORTED_TASKS_MAX = 100
@@ -10262,6 +10699,7 @@ class TaskDispatcher(Dispatcher):
         self._is_testing = any(each._memory is not None for each in queues)
         self._reported: set[tuple[str, str]] = set()
         self._retired_runs: dict[str, RetiredRuns] = {}  # for each prepared log
+        self._hooks: dict[str, DeadHooks] = {}
 
     async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
         if self._is_testing:
@@ -10270,14 +10708,30 @@ class TaskDispatcher(Dispatcher):
         info = await session.run(session.router.on_any_cluster(lambda: setup.apply(warn, is_worker=True)))
         log_uid = bytes.fromhex(info.uid)
         self._retired_runs[log] = RetiredRuns(log, log_uid, warn)
+        hooks = self._hooks.setdefault(log, self._queues[log]._hooks_for(log_uid))
+        hooks.log_uid = log_uid
+        await session.run(hooks.apply(warn))
         return pin_of_uid(log_uid)
+
+    def companions_of(self, log: str) -> list[Companion]:
+        return self._hooks[log].companions()
+
+    def limit(self, log: str, leases: list[Lease]) -> None:
+        if by_task := self._queues[log]._limits:
+            for lease in leases:
+                if limits := by_task.get(header_text(lease.job.record, "task") or ""):
+                    lease.restrict(limits)
 
     async def maintain(self, session: Session, log: str) -> None:
         if crons := self._queues[log]._setup.crons:
             await session.run(recreate_crons(log, crons))
+        if self._hooks[log].has_undeclared:
+            await session.run(self._hooks[log].remove_undeclared())
 
     def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
         job, loop = lease.job, asyncio.get_running_loop()
+        if lease.limits is not None and job.attempt > lease.limits.max_attempts:
+            return lambda _: run_on_loop(loop, refuse_exhausted(session, lease))
         owner, lease.judges_own_abort = self._queues[job.log], True
         open_journal = functools.partial(LogJournal, loop, session, owner._setup, keeper, lease)
         origin = JobOrigin(
@@ -10390,13 +10844,14 @@ class RemoteQueue:
         self._setup, self._writer, self._session, self._deadline = setup, writer, session, deadline
         self._log = setup.name
 
-    async def setup(self, warn: Warn) -> None:
+    async def setup(self, warn: Warn, hooks_for: Callable[[bytes], DeadHooks]) -> None:
         await self._connect()
-        await self._run(self._session.router.on_any_cluster(lambda: self._setup.apply(warn)))
+        info = await self._run(self._session.router.on_any_cluster(lambda: self._setup.apply(warn)))
+        await self._run(hooks_for(bytes.fromhex(info.uid)).apply(warn))
 
     async def enqueue(self, submission: Submission) -> list[Enqueued]:
         await self._connect()
-        records, once, due, _ = submission
+        records, once, due, _, _ = submission
         if len(records) != 1 or once is not None or due is not None or self._deadline != math.inf:
             return await self._store(self._append, submission)
         record, writer = encode(records[0]), self._writer
@@ -10521,7 +10976,7 @@ class RemoteQueue:
     def _append(
         self, log_uid: bytes, producers: ProducerPool, submission: Submission, jobs: list[Enqueued]
     ) -> Operation[None]:
-        records, once, due, _ = submission
+        records, once, due, _, debounce = submission
         if once is None and due is None:
             for batch in encoded_batches(records, self._session.router.max_batch):
                 yield from self._append_batch(log_uid, producers, batch, jobs)
@@ -10530,6 +10985,12 @@ class RemoteQueue:
         if due is not None:
             record = record._replace(headers=[*record.headers, (NONCE_HEADER, os.urandom(16).hex())])
         fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
+        if debounce is not None:
+            number, duplicate = yield from debounce.store(
+                self._log, log_uid, once, encode(record), fingerprint
+            )
+            jobs.append(Enqueued(JobRef(log_uid, number, is_delayed=True).id, duplicate))
+            return
         target = KeyedAppend(KnownLogs(), self._log, pin_of_uid(log_uid), once, due)
         receipt, _pin = yield from target.store(encode(record), fingerprint)
         number = cast(int, receipt.offset if due is None else receipt.scheduled_id)
@@ -10749,6 +11210,13 @@ class TaskSignature:
         except Exception as error:
             raise Dead(f"the input of the task {self._name!r} is invalid: {error}") from None
 
+    def input_of_dead(self, data: bytes | None) -> Any:
+        """A job may have died of its invalid input, so that input is returned without validation."""
+        for decode in (self._decode_input, decode_json):
+            with contextlib.suppress(Exception):
+                return decode(data)
+        return None
+
     def dump_result(self, value: Any) -> Any:
         """The job has succeeded, so the worker reports a result that cannot be stored only as missing."""
         adapter = self._result_adapter
@@ -10880,11 +11348,12 @@ type AsyncFunction[InputT, ResultT] = (
 )
 
 
-class TaskOptions(TypedDict, total=False):
+class TaskOptions(TaskLimits, total=False):
     """The keyword arguments of `queue.task`."""
 
     name: str  # by default the function's name
     schema: Callable[..., Any] | None  # a pydantic model, or a function that returns the input or raises
+    on_dead: Callable[[Any, DeadJob], object] | None  # runs at least once after each death; may be async
 
 
 class BaseTask[InputT, ResultT]:
@@ -10895,6 +11364,10 @@ class BaseTask[InputT, ResultT]:
         self.function, self.__doc__ = function, function.__doc__
         self._queue = owner
         self._signature = TaskSignature(self.name, function, options.get("schema"), owner._warn_once)
+        self._limits = parse_limits(self.name, options, owner._setup.group_settings)
+        self._on_dead = options.get("on_dead")
+        if self._on_dead is not None:
+            _check_hook(self.name, self._on_dead)
 
     if not TYPE_CHECKING:  # type checkers report the call themselves
 
@@ -10937,6 +11410,24 @@ class BaseTask[InputT, ResultT]:
             if arguments:
                 arguments = (job._guard_input(arguments[0]), *arguments[1:])
             return self._signature.dump_result(await job._run(self.function, arguments))
+
+    def _report_death(
+        self, record: Record, job_id: str, error: str, attempts: int, died_at: datetime
+    ) -> object:
+        """Calls the hook `on_dead`, and returns its coroutine if it is async."""
+        assert self._on_dead is not None
+        key = None if record.key is None else record.key.decode(errors="replace")
+        job = DeadJob(job_id, self._queue.name, self.name, key, own_headers(record), error, attempts, died_at)
+        return self._on_dead(self._signature.input_of_dead(record.value), job)
+
+
+def _check_hook(task: str, hook: Callable[..., object]) -> None:
+    """A wrong signature would otherwise go unnoticed until the first job dies."""
+    try:
+        with contextlib.suppress(ValueError):  # some built-in functions have no signature
+            inspect.signature(hook, annotation_format=Format.FORWARDREF).bind(None, None)
+    except TypeError as error:
+        raise TypeError(f"on_dead of the task {task!r} must accept (input, job): {error}") from None
 
 
 def hooked[T](
@@ -11043,7 +11534,6 @@ class MemoryJournal:
 # ---- _tasks/testing.py
 
 _UNFINISHED = ("scheduled", "waiting", "retrying")
-_DEFAULT_MAX_ATTEMPTS = 10
 _RESULT_SIZE_MAX = 256 << 10
 _FOLLOW_UPS_MAX = 10_000  # jobs that were enqueued during a run, and have enqueued further jobs
 
@@ -11072,6 +11562,7 @@ class _MemoryJob:
     def __init__(self, record: Record, recorded: RecordedJob):
         self.record, self.recorded = record, recorded
         self.claim: Job | None = None
+        self.is_unreported = False  # the job is dead, and its hook `on_dead` has not succeeded yet
         self.store = MemoryStore(recorded)
 
 
@@ -11082,6 +11573,7 @@ class MemoryQueue:
         self.name, self.settings, self.log_uid = setup.name, setup.group_settings, uuid.uuid4().bytes
         self.jobs: list[_MemoryJob] = []
         self._by_key: dict[bytes, _MemoryJob] = {}
+        self._by_debounce_key: dict[tuple[object, ...], _MemoryJob] = {}
         self._lock = threading.RLock()
 
     def find(self, ref: JobRef) -> _MemoryJob:
@@ -11089,7 +11581,7 @@ class MemoryQueue:
             raise foreign_job(ref.id, self.name)
         return self.jobs[ref.number]
 
-    async def setup(self, warn: Warn) -> None:
+    async def setup(self, warn: Warn, hooks_for: object) -> None:
         """The test mode has nothing to create."""
 
     async def enqueue(self, submission: Submission) -> list[Enqueued]:
@@ -11122,7 +11614,7 @@ class MemoryQueue:
         yield [OutputEvent("end", state=job.state)]
 
     def _add(self, record: Record, submission: Submission) -> Enqueued:
-        _, once, due, options = submission
+        _, once, due, options, debounce = submission
         earlier = self._by_key.get(once or b"")
         if earlier is not None and not options.get("replace"):
             if (earlier.record[:2], earlier.record.headers[0]) != (record[:2], record.headers[0]):
@@ -11139,7 +11631,7 @@ class MemoryQueue:
             input=decode_json(record.value),
             key=options.get("key"),
             headers=headers,
-            after=options.get("after"),
+            after=options.get("after") if debounce is None else debounce.delay,
             at=options.get("at"),
             state="waiting" if due is None else "scheduled",
         )
@@ -11150,14 +11642,27 @@ class MemoryQueue:
         recorded.id = JobRef(self.log_uid, offset, due is not None).id
         if once is not None:
             self._by_key[once] = job
+        if debounce is not None:
+            self._debounce((recorded.task, record.key, debounce.key), job)
         return Enqueued(recorded.id)
+
+    def _debounce(self, key: tuple[object, ...], job: _MemoryJob) -> None:
+        """No time passes in the test mode, so a burst lasts until its job runs."""
+        earlier, self._by_debounce_key[key] = self._by_debounce_key.get(key), job
+        if earlier is not None and earlier.recorded.state == "scheduled":
+            earlier.recorded.state = "canceled"
 
 
 class QueueTester:
     """Lists and runs the jobs of a queue in the test mode. `queue.testing()` creates it."""
 
-    def __init__(self, memory: MemoryQueue, handle: Callable[[JobOrigin, Job], Any]):
-        self._memory, self._handle = memory, handle
+    def __init__(
+        self,
+        memory: MemoryQueue,
+        handle: Callable[[JobOrigin, Job], Any],
+        tasks: Mapping[str, BaseTask[Any, Any]],
+    ):
+        self._memory, self._handle, self._tasks = memory, handle, tasks
 
     @property
     def jobs(self) -> list[RecordedJob]:
@@ -11167,7 +11672,8 @@ class QueueTester:
     def run(self, job_id: str | None = None) -> None:
         """Runs one attempt of a job, or of every unfinished job, including delayed and newly enqueued ones.
 
-        It raises a task's exception. The next call then retries that job with its stored steps.
+        It raises a task's exception. The next call then retries that job with its stored steps. A job that
+        dies runs its hook `on_dead` first.
         """
         with contextlib.ExitStack() as stack:
             loops: list[asyncio.AbstractEventLoop] = []
@@ -11196,24 +11702,44 @@ class QueueTester:
                     "use run(job_id) to run one job"
                 )
             count = len(jobs)
-            if job.recorded.state in _UNFINISHED:
-                await self._attempt(job, resolve)
+            try:
+                if job.recorded.state in _UNFINISHED:
+                    await self._attempt(job, resolve)
+            finally:
+                if job.is_unreported:
+                    await self._report_death(job, resolve)
             follow_ups += job.record.offset >= initial_count and len(jobs) > count
+
+    async def _report_death(self, job: _MemoryJob, resolve: Callable[[Any], Awaitable[Any]]) -> None:
+        recorded, job.is_unreported = job.recorded, False  # the hook may call `run` itself
+        job_id, now = JobRef(self._memory.log_uid, job.record.offset).id, datetime.now(UTC)
+        try:
+            task = self._tasks[recorded.task]
+            value = task._report_death(job.record, job_id, recorded.error or "", recorded.attempts, now)
+            if inspect.iscoroutine(value):
+                await resolve(value)
+        except BaseException:
+            job.is_unreported = True
+            raise
 
     async def _attempt(self, job: _MemoryJob, resolve: Callable[[Any], Awaitable[Any]]) -> None:
         recorded, state = job.recorded, "retrying"
         recorded.state, recorded.attempts = "running", recorded.attempts + 1
-        max_attempts = self._memory.settings.get("max_attempts") or _DEFAULT_MAX_ATTEMPTS
+        max_attempts = self._memory.settings.get("max_attempts") or MAX_ATTEMPTS_DEFAULT
+        task, timeout = self._tasks.get(recorded.task), math.inf
+        if task is not None and task._limits is not None:
+            max_attempts, timeout = int(min(max_attempts, task._limits.max_attempts)), task._limits.timeout
         fence = 1 if job.claim is None else job.claim.fence + 1
         job.claim = Job(job.record, recorded.attempts, max_attempts, fence, log=self._memory.name)
         open_journal = functools.partial(MemoryJournal, job.store, self._memory.log_uid, job.claim)
         try:
-            value = self._handle(
-                JobOrigin(self._memory.log_uid, None, open_journal, lambda: False), job.claim
-            )
-            result = encode_result(
-                await resolve(value) if inspect.iscoroutine(value) else value, _RESULT_SIZE_MAX
-            )
+            with _task_timeout(job.claim, timeout):
+                value = self._handle(
+                    JobOrigin(self._memory.log_uid, None, open_journal, lambda: False), job.claim
+                )
+                if inspect.iscoroutine(value):
+                    value = await resolve(value if timeout == math.inf else asyncio.wait_for(value, timeout))
+            result = encode_result(value, _RESULT_SIZE_MAX)
             state, recorded.result = "done", result and decode_result(result)
             if result is not None and result.kind == ResultKind.MISSING:
                 recorded.result_error = result.data.decode()
@@ -11227,6 +11753,28 @@ class QueueTester:
         finally:
             if recorded.state != "canceled":
                 recorded.state = state
+                job.is_unreported = state == "dead" and task is not None and task._on_dead is not None
+
+
+@contextlib.contextmanager
+def _task_timeout(claim: Job, timeout: float) -> Iterator[None]:
+    """As in a worker, `lost` is set at the timeout, and a function that ignores it can fail later."""
+    if timeout == math.inf:
+        yield
+        return
+    timer, timeout_at = threading.Timer(timeout, claim.lost.set), time.monotonic() + timeout
+    timer.start()
+    try:
+        yield
+    except Exception as error:
+        if isinstance(error, Dead) or time.monotonic() < timeout_at:
+            raise
+    else:
+        if time.monotonic() < timeout_at + min(timeout, TIMEOUT_GRACE):
+            return
+    finally:
+        timer.cancel()
+    raise TimeoutError(timeout_text("task", timeout)) from None
 
 
 # ---- _tasks/base_queue.py
@@ -11275,6 +11823,7 @@ class BaseQueue[ClientT](abc.ABC):
         checkpoints_ms = None if checkpoints is None else milliseconds("checkpoints", checkpoints, 365_000)
         self._setup = QueueSetup(name, settings, log_settings, checkpoints_ms)
         self._tasks: dict[str, BaseTask[Any, Any]] = {}
+        self._limits: dict[str, AttemptLimits] = {}  # of the tasks that have their own
         self._writers: weakref.WeakKeyDictionary[Session, QueueWriter] = weakref.WeakKeyDictionary()
         self._memory: MemoryQueue | None = None
         self._warned: set[str] = set()
@@ -11330,7 +11879,7 @@ class BaseQueue[ClientT](abc.ABC):
             logger.warning("queue %s: %s", self.name, message)
 
     def _tester(self, memory: MemoryQueue) -> QueueTester:
-        return QueueTester(memory, TaskDispatcher([self]).handle)
+        return QueueTester(memory, TaskDispatcher([self]).handle, self._tasks)
 
     def _define(
         self, kind: type[BaseTask[Any, Any]], function: Any = None, **options: Unpack[TaskOptions]
@@ -11341,6 +11890,8 @@ class BaseQueue[ClientT](abc.ABC):
         task = kind(self, function, options)
         if self._tasks.setdefault(task.name, task).function is not function:
             raise ValueError(f"the queue already has a task named {task.name!r}; pass another name=")
+        if task._limits is not None:
+            self._limits.setdefault(task.name, task._limits)
         return self._tasks[task.name]
 
     def _worker_arguments(self, options: QueueWorkerOptions) -> dict[str, Any]:
@@ -11353,9 +11904,14 @@ class BaseQueue[ClientT](abc.ABC):
 
     async def _apply_setup(self, timeout: Duration | None) -> None:
         found: list[str] = []
-        await self._call(lambda backend: backend.setup(found.append), deadline_after(timeout))
+        await self._call(
+            lambda backend: backend.setup(found.append, self._hooks_for), deadline_after(timeout)
+        )
         for warning in found:
             logger.warning("queue %s: %s", self.name, warning)
+
+    def _hooks_for(self, log_uid: bytes) -> DeadHooks:
+        return DeadHooks(self, log_uid)
 
     async def _enqueue_many(
         self, name: str, inputs: Iterable[object], options: BatchOptions
@@ -11374,6 +11930,12 @@ class BaseQueue[ClientT](abc.ABC):
             options.get("idempotency_key"),
             options.get("replace", False),
         )
+        debounce = options.get("debounce")
+        debounced = None if debounce is None else DebouncedCall(debounce)
+        if debounced is not None:
+            if due is not None:
+                raise ValueError("debounce cannot be combined with at or after")
+            due = debounced.due
         if name in self._tasks:
             values = [self._tasks[name]._signature.encode_input(each) for each in inputs]
         else:
@@ -11382,7 +11944,7 @@ class BaseQueue[ClientT](abc.ABC):
         call = EnqueueCall(self.name, name, options.get("key"), dict(options.get("headers") or {}))
         with hooked(self.around_enqueue, call):
             records = [task_record(name, value, call.key, call.headers) for value in values]
-            submission = Submission(records, once, due, options)
+            submission = Submission(records, once, due, options, debounced)
             return await self._call(lambda backend: backend.enqueue(submission), deadline)
 
     async def _wait(self, job_id: str, max_wait: Duration | None, timeout: Duration | None) -> TaskStatus:
@@ -11488,7 +12050,7 @@ class AsyncQueue(BaseQueue[AsyncClient]):
 
     @property
     def task(self) -> _AsyncTaskDecorator:
-        """Decorates a function of (input, job), (input) or (). It accepts `name` and `schema`."""
+        """Decorates a function of (input, job), (input) or (). `TaskOptions` lists its options."""
         return functools.partial(self._define, AsyncTask)
 
     async def enqueue(
@@ -11523,7 +12085,7 @@ class AsyncQueue(BaseQueue[AsyncClient]):
                 yield event
 
     async def setup(self, *, timeout: Duration | None = None) -> None:
-        """Creates the queue and writes its settings and crons, as a worker does when it starts."""
+        """Creates the queue and writes its settings, crons and hooks, as a worker does when it starts."""
         await self._apply_setup(timeout)
 
     def worker(self, **options: Unpack[QueueWorkerOptions]) -> AsyncWorker:
@@ -11561,7 +12123,8 @@ class AsyncQueue(BaseQueue[AsyncClient]):
     async def _check_setup(self) -> None:
         """Fails an application's startup if its worker cannot run. The worker itself waits out an outage."""
         try:
-            await self._call(lambda backend: backend.setup(lambda _: None), deadline_after(_CHECK_TIMEOUT))
+            deadline = deadline_after(_CHECK_TIMEOUT)
+            await self._call(lambda backend: backend.setup(lambda _: None, self._hooks_for), deadline)
         except Error as error:
             if not error.retriable:
                 raise
@@ -11618,7 +12181,7 @@ class Queue(BaseQueue[Client]):
 
     @property
     def task(self) -> _TaskDecorator:
-        """Decorates a function of (input, job), (input) or (). It accepts `name` and `schema`."""
+        """Decorates a function of (input, job), (input) or (). `TaskOptions` lists its options."""
         return functools.partial(self._define, Task)
 
     def enqueue(self, task: str, input: object = NO_INPUT, **options: Unpack[EnqueueOptions]) -> Enqueued:
@@ -11650,7 +12213,7 @@ class Queue(BaseQueue[Client]):
             yield from events
 
     def setup(self, *, timeout: Duration | None = None) -> None:
-        """Creates the queue and writes its settings and crons, as a worker does when it starts."""
+        """Creates the queue and writes its settings, crons and hooks, as a worker does when it starts."""
         run_inline(self._apply_setup(timeout))
 
     def worker(self, **options: Unpack[QueueWorkerOptions]) -> Worker:
@@ -11696,6 +12259,8 @@ __all__ = [
     "Cron",
     "DamagedBatch",
     "Dead",
+    "DeadJob",
+    "Debounce",
     "EnqueueCall",
     "Enqueued",
     "Error",

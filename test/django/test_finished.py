@@ -1,10 +1,12 @@
 """`task_finished` is sent once, with the final status, however a task ends."""
 
+from dataclasses import replace
 from datetime import timedelta
 
 import jobs
 import pytest
 from django.tasks import default_task_backend as backend
+from django.tasks.exceptions import InvalidTask
 from django.tasks.signals import task_finished
 from shop.models import items
 from sidelog import Dead
@@ -29,6 +31,14 @@ def test_only_the_timeout_of_the_last_attempt_finishes_a_task(configure, manage,
     result, worker = jobs.sleep_forever.enqueue(), manage("sidelog_worker", "--until-empty")
     assert worker.exits().count(f"{result.id} RUNNING") == 2
     assert finish_signals(result.id, worker) == ["FAILED"]
+
+
+def test_a_task_has_its_own_limits_below_those_of_the_backend(manage):
+    result, worker = jobs.time_out_once.enqueue(), manage("sidelog_worker", "--until-empty")
+    assert worker.exits().count(f"{result.id} RUNNING") == 1
+    assert finish_signals(result.id, worker) == ["FAILED"]
+    with pytest.raises(InvalidTask, match="at most the queue's 2, not 3"):
+        replace(jobs.time_out_once, max_attempts=3)
 
 
 def test_a_task_that_returns_after_its_timeout_reports_its_real_outcome(configure, manage):

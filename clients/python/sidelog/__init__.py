@@ -32,11 +32,12 @@ from ._tables import AsyncTableReader, TableReader
 from ._tasks.async_queue import AsyncQueue, AsyncTask
 from ._tasks.blocking_queue import Queue as Queue
 from ._tasks.blocking_queue import Task as Task
+from ._tasks.debounce import Debounce
 from ._tasks.failures import StepFailed
 from ._tasks.ids import UnknownJob
 from ._tasks.job import AsyncTaskJob, TaskJob
 from ._tasks.testing import QueueTester, RecordedJob
-from ._tasks.values import EnqueueCall, Enqueued, OutputEvent, TaskStatus
+from ._tasks.values import DeadJob, EnqueueCall, Enqueued, OutputEvent, TaskStatus
 from ._worker import Worker
 
 # `Queue` and `Task` are omitted, so that `import *` does not hide the classes of the standard library.
@@ -57,6 +58,8 @@ __all__ = [
     "Cron",
     "DamagedBatch",
     "Dead",
+    "DeadJob",
+    "Debounce",
     "EnqueueCall",
     "Enqueued",
     "Error",

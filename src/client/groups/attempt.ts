@@ -8,7 +8,7 @@ import { errorText, failureText } from './error-text.ts';
 import { JobError } from './job-error.ts';
 import type { Lease } from './leases.ts';
 import { encodeResult } from './results.ts';
-import { TIMEOUT_GRACE_MS, withTimeout } from './timeout.ts';
+import { TIMEOUT_GRACE_MS, waitAtMost, withTimeout } from './timeout.ts';
 import type { JobHandler } from './types.ts';
 import { performance } from '../timers.ts';
 
@@ -16,6 +16,8 @@ export interface AttemptResult {
   readonly settlement: Omit<Settlement, 'token'>;
   /** The error to report to the application, if any. It is wrapped because a handler may throw undefined. */
   readonly failure?: { readonly error: unknown } | undefined;
+  /** Set if the handler may still be running. It keeps its slot until this promise resolves. */
+  readonly lingering?: Promise<unknown>;
 }
 
 const DONE: AttemptResult = { settlement: { action: Settle.DONE, delayMs: NONE, error: '' } };
@@ -25,6 +27,7 @@ export const NOT_BEGUN: AttemptResult = { settlement: { action: Settle.RELEASE, 
 /** Runs the handler. Returns a promise only if the handler does. Never throws or rejects. */
 export function attempt(handler: JobHandler, lease: Lease): AttemptResult | Promise<AttemptResult> {
   if (lease.loss !== null) return NOT_BEGUN;
+  if (lease.limits !== null) lease.startOwnTimeout(lease.limits);
   try {
     const work = handler(lease.record, lease.job);
     return isThenable(work) ? resultOfWork(work, lease) : done(work, lease);
@@ -51,10 +54,14 @@ async function resultOfWork(work: PromiseLike<unknown>, lease: Lease): Promise<A
   try {
     if (lease.timeoutAtMs === null) return done(await work, lease);
     const afterMs = Math.max(0, lease.timeoutAtMs - performance.now());
-    const limits = { afterMs, graceMs: TIMEOUT_GRACE_MS, expire: () => lease.timeOut() };
-    return done(await withTimeout(work, limits), lease);
+    // The server ends an attempt within twice the group's timeout. Only the worker can do that for a job's own.
+    const graceMs = Math.min(TIMEOUT_GRACE_MS, lease.ownTimeoutMs ?? Infinity);
+    return done(await withTimeout(work, { afterMs, graceMs, expire: () => lease.timeOut() }), lease);
   } catch (error) {
-    return resultOfFailure(error, lease);
+    const result = resultOfFailure(error, lease);
+    if (lease.ownTimeoutMs === null || error !== lease.loss) return result;
+    const leftMs = Math.max(0, TIMEOUT_GRACE_MS - lease.ownTimeoutMs);
+    return { ...result, lingering: waitAtMost(Promise.allSettled([work]), leftMs) };
   }
 }
 

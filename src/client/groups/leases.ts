@@ -10,6 +10,7 @@ import { fenceOf, tokenText } from '../../wire/groups/tokens.ts';
 import { TransientSet } from '../../wire/transient-set.ts';
 import { LocalCode, LocalError } from '../errors.ts';
 import type { LogRecord } from '../types.ts';
+import type { AttemptLimits } from './limits.ts';
 import type { ClaimAnswer, Claimed, GroupRequests } from './requests.ts';
 import { scheduler } from './scheduler.ts';
 import { waitAtMost } from './timeout.ts';
@@ -46,11 +47,15 @@ export interface LeaseControl {
 export class Lease implements LeaseControl {
   readonly token: Buffer;
   readonly record: LogRecord;
-  readonly job: Job;
+  job: Job;
   readonly leaseMs: number;
   readonly keepsResult: boolean;
-  /** When the attempt times out, on the `performance.now()` clock. Null if the group has no timeout. */
-  readonly timeoutAtMs: number | null;
+  /** When the attempt times out, on the `performance.now()` clock. Null if it has no timeout. */
+  timeoutAtMs: number | null;
+  /** The job's own limits, if it has any. */
+  limits: AttemptLimits | null = null;
+  /** The job's own timeout if that is shorter than the group's, or else null. */
+  ownTimeoutMs: number | null = null;
   readonly #timeoutMs: number;
   /** `extendAtMs`, `endsAtMs` and `cutAtMs` are on the `performance.now()` clock. */
   extendAtMs = 0;
@@ -102,6 +107,21 @@ export class Lease implements LeaseControl {
     return this.#controller === null || this.judgesOwnAbort ? null : (this.loss ?? this.interruption);
   }
 
+  /** Applies the job's own limits. Call this before the handler starts. */
+  restrict(limits: AttemptLimits): void {
+    const { log, attempt, maxAttempts } = this.job;
+    this.limits = limits;
+    this.job = new LeasedJob(this, log, attempt, Math.min(maxAttempts, limits.maxAttempts));
+  }
+
+  /** Starts the job's own timeout. It excludes the time for which an isolated job waits for the other handlers. */
+  startOwnTimeout({ timeoutMs }: AttemptLimits): void {
+    const atMs = performance.now() + timeoutMs;
+    if (atMs >= (this.timeoutAtMs ?? Infinity)) return;
+    this.timeoutAtMs = atMs;
+    this.ownTimeoutMs = timeoutMs;
+  }
+
   renew(sinceMs: number): void {
     this.extendAtMs = sinceMs + Math.min(extendAfterMs(this.leaseMs), this.#isWatched ? WATCH_MS : Infinity);
     this.endsAtMs = sinceMs + this.leaseMs;
@@ -150,12 +170,16 @@ export class Lease implements LeaseControl {
 
   /** Marks the lease as timed out. Returns the reason for the loss, which may be an earlier one. */
   timeOut(): ProtocolError {
-    this.lose(
-      `the attempt did not finish in the group's timeout of ${this.#timeoutMs} ms`,
-      LocalCode.TIMED_OUT,
-    );
+    const { ownTimeoutMs } = this;
+    const why =
+      ownTimeoutMs === null ? timeoutText('group', this.#timeoutMs) : timeoutText('task', ownTimeoutMs);
+    this.lose(why, LocalCode.TIMED_OUT);
     return this.loss!;
   }
+}
+
+export function timeoutText(owner: 'group' | 'task', timeoutMs: number): string {
+  return `the attempt did not finish in the ${owner}'s timeout of ${timeoutMs} ms`;
 }
 
 class LeasedJob implements Job {

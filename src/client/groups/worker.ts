@@ -13,6 +13,7 @@ import type { Claimer, ClaimOrder, ClaimPorts } from './claimers.ts';
 import { claimerFor, PriorityClaimer } from './claimers.ts';
 import { errorText } from './error-text.ts';
 import type { Lease } from './leases.ts';
+import { type LimitedHandler, withinLimits } from './limits.ts';
 import type { ClaimAnswer, Claimed, GroupRequests } from './requests.ts';
 import { whenAborted } from './shared-signal.ts';
 import type { SourceEvents } from './source.ts';
@@ -52,7 +53,7 @@ export class Worker {
   /** False for a push, whose handler returns only after a complete response. */
   distrustsAbortedHandlers = false;
   readonly #link: Link;
-  readonly #handler: JobHandler;
+  readonly #handler: LimitedHandler;
   readonly #options: WorkOptions;
   /** One source per log, by rank. */
   readonly #sources: Source[];
@@ -255,10 +256,13 @@ export class Worker {
   #take(source: Source, answer: ClaimAnswer, sentMs: number): void {
     const begun: Lease[] = [];
     const free = this.#free;
+    const { limitsOf } = this.#handler;
     source.leases.add(answer, sentMs).forEach((lease, i) => {
+      const limits = limitsOf?.(lease.record);
+      if (limits) lease.restrict(limits);
       const isWanted = !this.#isStopping && this.#isolating === null && begun.length < free;
       if (!isWanted) this.#settle(lease, NOT_BEGUN);
-      else if (isSuspect(answer.claimed[i]!, answer)) this.#isolate(lease);
+      else if (isSuspect(answer.claimed[i]!, lease)) this.#isolate(lease);
       else begun.push(lease);
     });
     if (begun.length > 0) this.#starts.add(begun);
@@ -289,12 +293,19 @@ export class Worker {
     this.#settle(lease, result);
     const failure = failureOf(result, lease);
     if (failure !== undefined) this.#report(failure.error, lease);
-    this.#running -= 1;
+    if (result.lingering === undefined) this.#running -= 1;
+    else void result.lingering.then(this.#freeSlot);
     if (this.#sources.length > 1) this.#finished = new Set();
   }
 
+  readonly #freeSlot = (): void => {
+    this.#running -= 1;
+    this.#stepSoon();
+  };
+
   #settle(lease: Lease, { settlement }: AttemptResult): void {
-    this.#sourceOf(lease).settle(lease, settlement);
+    const { job, limits } = lease;
+    this.#sourceOf(lease).settle(lease, limits === null ? settlement : withinLimits(settlement, job, limits));
     this.#stepSoon();
   }
 
@@ -345,6 +356,8 @@ export class Worker {
   }
 }
 
-function isSuspect(claimed: Claimed, { maxAttempts }: ClaimAnswer): boolean {
-  return claimed.alone && claimed.attempt >= Math.min(ISOLATED_FROM_ATTEMPT, maxAttempts);
+/** A job that has used up its own attempts does not run again, so it needs no isolation. */
+function isSuspect({ alone, attempt }: Claimed, { job, limits }: Lease): boolean {
+  if (!alone || attempt > (limits?.maxAttempts ?? Infinity)) return false;
+  return attempt >= Math.min(ISOLATED_FROM_ATTEMPT, job.maxAttempts);
 }

@@ -1,9 +1,11 @@
 // Validates the arguments of queues and tasks. Their meanings and defaults are documented in types.ts.
 import { RECORD_KEY_SIZE_MAX, U16_MAX } from '../../wire/limits.ts';
 import { refused } from '../../wire/record.ts';
+import { AHEAD_MS_MAX } from '../../wire/schedules/schedules.ts';
 import { CRON_OPTIONS } from '../cron/crons.ts';
 import { GROUP_CHANGES } from '../groups/options.ts';
 import { type Checks, callback, name, text, whole, yesOrNo } from '../options.ts';
+import { DEBOUNCE } from '../schedules/debounce.ts';
 import { SCHEDULE } from '../schedules/schedules.ts';
 import type * as types from './types.ts';
 
@@ -19,14 +21,19 @@ export const QUEUE: Checks<types.QueueOptions> = {
 
 export const HOOKS: Checks<types.QueueHooks> = { enqueue: callback, run: callback };
 
-export const TASK: Checks<{ schema?: types.TaskSchema }> = {
+export const TASK: Checks<types.TaskOptions & { schema?: types.TaskSchema }> = {
+  maxAttempts: GROUP_CHANGES.maxAttempts,
+  delayMs: GROUP_CHANGES.delayMs,
+  maxDelayMs: GROUP_CHANGES.maxDelayMs,
+  timeoutMs: GROUP_CHANGES.timeoutMs,
+  onDead: callback,
   schema(field, value) {
     if (typeof Object(value)['~standard']?.validate !== 'function')
       throw refused(field, value, 'a validator that implements Standard Schema');
   },
 };
 
-export const ENQUEUE_MANY: Checks<Omit<types.EnqueueOptions, 'idempotencyKey'>> = {
+export const ENQUEUE_MANY: Checks<Omit<types.EnqueueOptions, 'idempotencyKey' | 'debounce'>> = {
   key,
   afterMs: SCHEDULE.afterMs,
   at: SCHEDULE.at,
@@ -41,6 +48,12 @@ export const ENQUEUE_MANY: Checks<Omit<types.EnqueueOptions, 'idempotencyKey'>> 
 export const ENQUEUE: Checks<types.EnqueueOptions> = {
   ...ENQUEUE_MANY,
   idempotencyKey: SCHEDULE.idempotencyKey,
+  debounce: checkedLater,
+};
+
+export const TASK_DEBOUNCE: Checks<types.Debounce> = {
+  ...DEBOUNCE,
+  ms: (_, value) => whole(0, AHEAD_MS_MAX)('debounce.ms', value),
 };
 
 export const TASK_CRON: Checks<types.TaskCronOptions & { input?: unknown }> = {

@@ -12,6 +12,7 @@ import { type SignLinkOptions, signJobLink } from '../sign-link.ts';
 import { onceWarner } from '../warnings.ts';
 import { type Backend, hasEnded, type QueueDefinition, type TaskDefinition } from './backend.ts';
 import { DefinitionSite } from './definition-site.ts';
+import { limitsOf } from './limits.ts';
 import { HOOKS, QUEUE, TASK } from './options.ts';
 import { ServerBackend } from './server-backend.ts';
 import { Task, type Write } from './task.ts';
@@ -59,6 +60,7 @@ export abstract class BaseQueue {
       hooks: checkOptions('hooks', hooks, HOOKS),
       tasks: new Map(),
       crons: new Map(),
+      hasTaskLimits: false,
       warnOnce: onceWarner(),
     };
     this.#server = new ServerBackend(this.#definition);
@@ -73,19 +75,28 @@ export abstract class BaseQueue {
   /** Defines a task whose input is validated when it is enqueued, and again before the handler gets it. */
   task<Input, Parsed, Result>(
     name: string,
-    options: { schema: types.TaskSchema<Input, Parsed> },
+    options: types.TaskOptions<Parsed> & { schema: types.TaskSchema<Input, Parsed> },
     handler: types.TaskHandler<Parsed, Result>,
   ): Task<Input, types.TaskResult<Awaited<Result>>>;
+  /** Defines a task with its own attempts, backoff or timeout, or with a hook for its dead jobs. */
+  task<Input = void, Result = unknown>(
+    name: string,
+    options: types.TaskOptions<Input>,
+    handler: types.TaskHandler<Input, Result>,
+  ): Task<types.JsonInput<Input>, types.TaskResult<Awaited<Result>>>;
   task(name: string, ...rest: unknown[]): unknown {
-    const { tasks } = this.#definition;
-    const { schema } = checkOptions<{ schema?: types.TaskSchema }>('options', rest.at(-2) as object, TASK);
+    const { tasks, settings } = this.#definition;
+    const given = rest.at(-2) as types.TaskOptions & { schema?: types.TaskSchema };
+    const { schema, onDead, ...own } = checkOptions('options', given, TASK);
     const handler = rest.at(-1) as TaskDefinition['handler'];
     callback('handler', handler);
     const site = new DefinitionSite(BaseQueue.prototype.task);
     const earlier = tasks.get(checkName('name', name));
     if (earlier !== undefined && !site.isReloadOf(earlier.site))
       throw new TypeError(`the queue ${this.name} already has the task ${name}`);
-    tasks.set(name, { schema, handler, site });
+    const limits = limitsOf(name, own, settings);
+    this.#definition.hasTaskLimits ||= limits !== null;
+    tasks.set(name, { schema, handler, limits, onDead, site });
     return new Task(name, this, this.#definition, this.#write);
   }
 
@@ -156,7 +167,7 @@ export abstract class BaseQueue {
     return signJobLink(this.name, id, options);
   }
 
-  /** Creates the queue and stores its settings and crons, as `work` does when it starts. */
+  /** Creates the queue and stores its settings, crons and hooks, as `work` does when it starts. */
   setup(): Promise<void> {
     return this.#write((backend) => backend.setup());
   }

@@ -1,4 +1,5 @@
 // Turns a claimed record into a call of its task's handler. Workers and the test mode share this code.
+import { tryOr } from '../../wire/errors.ts';
 import { encodeJobId } from '../../wire/groups/job-id.ts';
 import { headerText, NONCE_HEADER } from '../../wire/groups/task-format.ts';
 import { JobError } from '../groups/job-error.ts';
@@ -10,7 +11,7 @@ import { CRON_MARK_HEADER } from './crons.ts';
 import type { JournalStore } from './history.ts';
 import { Journal } from './journal.ts';
 import { guardFields, type Loss, parseLosses, restorePrimitives } from './lost-fields.ts';
-import type { TaskJob } from './types.ts';
+import type { DeadJob, TaskJob } from './types.ts';
 import { fromJson, LOST_HEADER, validate } from './values.ts';
 
 /** During a rollout, a job with an unknown task waits this long for a newer worker without using an attempt. */
@@ -19,6 +20,7 @@ const UNKNOWN_TASK_SNOOZE_MS = 10_000;
 const LIBRARY_HEADERS = ['task', NONCE_HEADER, LOST_HEADER, CRON_MARK_HEADER];
 
 type JobRecord = Omit<LogRecord, 'clientTime' | 'term'>;
+type RecordHeaders = readonly (readonly [string, Buffer])[];
 type Claim = Omit<Job, 'token'>;
 
 /** The log from which a job was claimed. */
@@ -49,6 +51,29 @@ export function runJob(
   }
   const job = new RunningJob(queue, name, source, record, claim);
   return withHook(queue.hooks.run, job, () => job.run(task));
+}
+
+/** Calls a task's hook `onDead`. A job may have died of its invalid input, so that input does not stop the hook. */
+export async function runDeadHook(
+  queue: QueueDefinition,
+  task: string,
+  record: Pick<JobRecord, 'key' | 'value'> & { readonly headers: RecordHeaders },
+  death: Pick<DeadJob, 'id' | 'error' | 'attempts' | 'diedAt'>,
+): Promise<void> {
+  const { schema, onDead } = queue.tasks.get(task)!;
+  const json = tryOr(() => fromJson(record.value), undefined);
+  const lost = headerText(record.headers, LOST_HEADER);
+  const input =
+    schema === undefined
+      ? tryOr(() => (lost === null ? json : restorePrimitives(json, parseLosses(lost))), json)
+      : await validate(schema, json, (problem) => new Error(problem)).catch(() => json);
+  const key = record.key?.toString() ?? null;
+  await onDead?.(input, { ...death, queue: queue.name, task, key, headers: ownHeaders(record.headers) });
+}
+
+function ownHeaders(headers: RecordHeaders): Record<string, string> {
+  const own = headers.filter(([name]) => !LIBRARY_HEADERS.includes(name));
+  return Object.fromEntries(own.map(([name, value]) => [name, value.toString()]));
 }
 
 /** Returns the outcome of `action`, so a hook that forgets to return it, or catches its error, changes nothing. */
@@ -105,8 +130,7 @@ class RunningJob implements TaskJob {
   }
 
   get headers(): Record<string, string> {
-    const headers = this.#record.headers.filter(([name]) => !LIBRARY_HEADERS.includes(name));
-    return Object.fromEntries(headers.map(([name, value]) => [name, value.toString()]));
+    return ownHeaders(this.#record.headers);
   }
 
   get signal(): AbortSignal {

@@ -4,20 +4,23 @@ import { headerText, TASK_GROUP } from '../../wire/groups/task-format.ts';
 import { callBack } from '../errors.ts';
 import { errorText } from '../groups/error-text.ts';
 import { leaseOf } from '../groups/leases.ts';
+import type { LimitedHandler } from '../groups/limits.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
 import { sleep } from '../groups/timeout.ts';
-import type { Job, JobHandler, WaitForJobOptions, WorkOptions } from '../groups/types.ts';
+import type { Job, WaitForJobOptions, WorkOptions } from '../groups/types.ts';
 import type { LogRecord } from '../types.ts';
 import { warn } from '../warnings.ts';
-import type { Backend, QueueDefinition, TaskRecord } from './backend.ts';
+import type { Backend, QueueDefinition, Submission, TaskRecord } from './backend.ts';
 import { keepCrons } from './crons.ts';
+import { DeadHooks } from './dead-hooks.ts';
 import { cancelJob, locate, statusOf } from './jobs.ts';
+import { refuseExhausted } from './limits.ts';
 import { followOutput } from './output.ts';
 import { RetiredRuns } from './retired-runs.ts';
 import { permanentId, runJob } from './runner.ts';
 import { Session } from './session.ts';
 import { applySettings, isError, warnOfOmittedOptions } from './setup.ts';
-import type { EnqueuedJob, EnqueueOptions, OutputEvent, TaskStatus } from './types.ts';
+import type { EnqueuedJob, OutputEvent, TaskStatus } from './types.ts';
 
 const RESTART_MS = 500;
 
@@ -29,7 +32,7 @@ export class ServerBackend implements Backend {
     this.#queue = queue;
   }
 
-  enqueue(record: TaskRecord, options: EnqueueOptions): Promise<EnqueuedJob> {
+  enqueue(record: TaskRecord, options: Submission): Promise<EnqueuedJob> {
     return this.#use((session) => session.enqueue(record, options));
   }
 
@@ -56,6 +59,7 @@ export class ServerBackend implements Backend {
     return this.#use(async (session) => {
       await session.prepare();
       await applySettings(session);
+      await DeadHooks.apply(session);
     });
   }
 
@@ -88,30 +92,27 @@ export class ServerBackend implements Backend {
   async #workOn(session: Session, options: WorkOptions & { signal: AbortSignal }): Promise<void> {
     const { client, queue } = session;
     const unsubscribe = whenAborted(options.signal, () => void session.close());
+    let hooks: DeadHooks | undefined;
     try {
       await session.prepare();
       await applySettings(session);
       await warnOfOmittedOptions(client, queue);
+      hooks = await DeadHooks.apply(session);
     } catch (error) {
       if (!options.signal.aborted) throw error;
     } finally {
       unsubscribe();
     }
-    if (options.signal.aborted) return;
-    const source = { logUid: session.logUid!, openStore: () => session.openStore(), leaseOf };
+    if (hooks === undefined || options.signal.aborted) return;
     const { onError = warnOfError.bind(null, session) } = options;
-    const retiredRuns = new RetiredRuns(session);
-    const handler: JobHandler = (record, claim) => {
-      // The journal reads the signal too, so only the runner knows whether the task has read it.
-      leaseOf(claim).judgesOwnAbort = true;
-      const run = (): Promise<unknown> => runJob(queue, source, record, claim);
-      const cron = retiredRuns.undeclaredCronOf(record);
-      return cron === null ? run() : retiredRuns.admit(cron, record, claim.attempt).then(run);
-    };
     const ended = new AbortController();
     void keepCrons(client, queue, ended.signal);
+    void hooks.watchUndeclared(ended.signal);
+    const stopHooks = new AbortController();
+    const leaveSignal = whenAborted(options.signal, () => stopHooks.abort());
+    const hooksEnded = hooks.work({ ...options, untilEmpty: false, signal: stopHooks.signal });
     try {
-      await client.work(queue.name, TASK_GROUP, handler, {
+      await client.work(queue.name, TASK_GROUP, handlerFor(session), {
         ...options,
         onError: (error, record, claim) =>
           claim !== undefined && leaseOf(claim).isCancellation(error)
@@ -120,7 +121,11 @@ export class ServerBackend implements Backend {
       });
     } finally {
       ended.abort();
+      leaveSignal();
+      stopHooks.abort();
+      await hooksEnded;
     }
+    if (options.untilEmpty && !options.signal.aborted) await hooks.work(options);
   }
 
   #acquire(): Session {
@@ -144,6 +149,25 @@ export class ServerBackend implements Backend {
       session.release();
     }
   }
+}
+
+function handlerFor(session: Session): LimitedHandler {
+  const { client, queue } = session;
+  const source = { logUid: session.logUid!, openStore: () => session.openStore(), leaseOf };
+  const retiredRuns = new RetiredRuns(session);
+  const handler: LimitedHandler = (record, claim) => {
+    const lease = leaseOf(claim);
+    // The journal reads the signal too, so only the runner knows whether the task has read it.
+    lease.judgesOwnAbort = true;
+    if (lease.limits !== null && claim.attempt > lease.limits.maxAttempts)
+      return refuseExhausted(client, record.offset, claim);
+    const run = (): Promise<unknown> => runJob(queue, source, record, claim);
+    const cron = retiredRuns.undeclaredCronOf(record);
+    return cron === null ? run() : retiredRuns.admit(cron, record, claim.attempt).then(run);
+  };
+  handler.limitsOf = ({ headers }) =>
+    queue.hasTaskLimits ? (queue.tasks.get(headerText(headers, 'task') ?? '')?.limits ?? null) : null;
+  return handler;
 }
 
 function warnOfError({ queue, logUid }: Session, error: unknown, record?: LogRecord, claim?: Job): void {

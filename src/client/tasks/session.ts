@@ -13,11 +13,11 @@ import { TIMER_MS_MAX } from '../options.ts';
 import type { Producer } from '../producer/producer.ts';
 import { clearInterval, performance, setInterval } from '../timers.ts';
 import type { ConnectionState, ConnectOptions, LogDescription } from '../types.ts';
-import type { QueueDefinition, TaskRecord } from './backend.ts';
+import type { QueueDefinition, Submission, TaskRecord } from './backend.ts';
 import type { JournalStore, StoredRecord } from './history.ts';
 import { permanentId } from './runner.ts';
 import { createJournal, createQueue, isError } from './setup.ts';
-import type { EnqueuedJob, EnqueueOptions } from './types.ts';
+import type { EnqueuedJob } from './types.ts';
 
 const ENQUEUE_TIMEOUT_MS_DEFAULT = 40_000;
 const CREATION_RETRY_MS = 100;
@@ -115,14 +115,21 @@ export class Session {
     clearInterval(this.#keepAlive);
   }
 
-  async enqueue(record: TaskRecord, { afterMs, at, idempotencyKey }: EnqueueOptions): Promise<EnqueuedJob> {
+  async enqueue(
+    record: TaskRecord,
+    { afterMs, at, idempotencyKey, debounce }: Submission,
+  ): Promise<EnqueuedJob> {
     const logUid = await this.prepare();
     const { client, queue } = this;
     if (afterMs !== undefined || at !== undefined) {
-      const options = { afterMs, at, logUid, idempotencyKey: idempotencyKey ?? randomUUID() };
+      const options = { afterMs, at, debounce, logUid, idempotencyKey: idempotencyKey ?? randomUUID() };
       const headers = [...record.headers, [NONCE_HEADER, randomUUID()] as const];
       const scheduling = client.schedule(queue.name, { ...record, headers }, options);
       const { firstId, duplicate } = await scheduling.catch((error: ProtocolError) => {
+        if (debounce !== undefined && error.code === 'UNSUPPORTED_FEATURE') {
+          const message = `debounce needs a server after release 0.10, with active version 10: ${error.message}`;
+          throw new ProtocolError(error.status, { message, cause: error });
+        }
         throw idempotencyKey === undefined ? asUnrepeatable(error) : error;
       });
       const id = encodeJobId({ kind: 'delayed', logUid, scheduleId: firstId });

@@ -3,9 +3,10 @@ import { refused } from '../../wire/record.ts';
 import { TASK_GROUP } from '../../wire/groups/task-format.ts';
 import type { WaitForJobOptions } from '../groups/types.ts';
 import { checkOptions } from '../options.ts';
-import type { Backend, CronDefinition, QueueDefinition, TaskRecord } from './backend.ts';
+import { DebouncedCall } from '../schedules/debounce.ts';
+import type { Backend, CronDefinition, QueueDefinition, Submission, TaskRecord } from './backend.ts';
 import { DefinitionSite } from './definition-site.ts';
-import { ENQUEUE, ENQUEUE_MANY, TASK_CRON } from './options.ts';
+import { ENQUEUE, ENQUEUE_MANY, TASK_CRON, TASK_DEBOUNCE } from './options.ts';
 import type { Queue } from '../client.ts';
 import { withHook } from './runner.ts';
 import type { EnqueuedJob, EnqueueOptions, TaskCronOptions, TaskStatus } from './types.ts';
@@ -38,7 +39,7 @@ export class Task<Input, Result> {
   /** Resolves when the job is stored durably. Automatic retries never store it twice. */
   enqueue(input: Input, options?: EnqueueOptions): Promise<EnqueuedJob> {
     return this.#write(async (backend) => {
-      const given = checkOptions('options', options, ENQUEUE);
+      const given = submissionOf(checkOptions('options', options, ENQUEUE));
       const value = this.#encode(input);
       return this.#submit([value], given, (fields) => backend.enqueue(recordOf(value, fields), given));
     });
@@ -47,7 +48,7 @@ export class Task<Input, Result> {
   /** Validates all inputs, and then enqueues a job for each. If the call fails, some jobs may have been stored. */
   enqueueMany(
     inputs: readonly Input[],
-    options?: Omit<EnqueueOptions, 'idempotencyKey'>,
+    options?: Omit<EnqueueOptions, 'idempotencyKey' | 'debounce'>,
   ): Promise<EnqueuedJob[]> {
     return this.#write(async (backend) => {
       if (!Array.isArray(inputs)) throw refused('inputs', inputs, 'an array');
@@ -100,7 +101,7 @@ export class Task<Input, Result> {
 
   #submit<T>(
     values: readonly EncodedValue[],
-    { key, headers, afterMs, at }: EnqueueOptions,
+    { key, headers, afterMs, at }: Submission,
     send: (fields: Omit<TaskRecord, 'value'>) => Promise<T>,
   ): Promise<T> {
     if (afterMs !== undefined && at !== undefined) throw new TypeError('afterMs cannot be combined with at');
@@ -116,6 +117,15 @@ export class Task<Input, Result> {
       return send({ key: info.key, headers: [['task', this.name], ...Object.entries(info.headers)] });
     });
   }
+}
+
+function submissionOf(options: EnqueueOptions): Submission {
+  if (options.debounce === undefined) return options as Submission;
+  if (options.afterMs !== undefined || options.at !== undefined)
+    throw new TypeError('debounce cannot be combined with afterMs or at');
+  const { ms, ...debounce } = checkOptions('debounce', options.debounce, TASK_DEBOUNCE);
+  TASK_DEBOUNCE.ms('ms', ms);
+  return { ...options, afterMs: ms, debounce: new DebouncedCall(debounce, ms) };
 }
 
 /** A loop with `await` also repeats a call later, but it declares another job or schedule each time. */

@@ -3,19 +3,27 @@ import { randomBytes } from 'node:crypto';
 import { RESULT_STATE_NAMES, valueOfResult } from '../../wire/groups/described-status.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { outputKeyOf } from '../../wire/groups/task-format.ts';
+import { LocalCode, LocalError } from '../errors.ts';
 import { failureText } from '../groups/error-text.ts';
 import { JobError } from '../groups/job-error.ts';
-import type { LeaseControl } from '../groups/leases.ts';
+import { type LeaseControl, timeoutText } from '../groups/leases.ts';
 import { encodeResult } from '../groups/results.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
-import { sleep, waitAtMost } from '../groups/timeout.ts';
+import { sleep, TIMEOUT_GRACE_MS, waitAtMost, withTimeout } from '../groups/timeout.ts';
 import type { WaitForJobOptions, WorkOptions } from '../groups/types.ts';
 import { performance } from '../timers.ts';
-import { type Backend, hasEnded, NO_RESULTS, type QueueDefinition, type TaskRecord } from './backend.ts';
+import {
+  type Backend,
+  hasEnded,
+  NO_RESULTS,
+  type QueueDefinition,
+  type Submission,
+  type TaskRecord,
+} from './backend.ts';
 import { asBytes, MemoryStore } from './memory-store.ts';
 import { OutputDecoder } from './output.ts';
-import { permanentId, runJob } from './runner.ts';
-import type { EnqueuedJob, EnqueueOptions, OutputEvent, TaskStatus, TestJob } from './types.ts';
+import { permanentId, runDeadHook, runJob } from './runner.ts';
+import type { EnqueuedJob, OutputEvent, TaskStatus, TestJob } from './types.ts';
 import { fromJson, LOST_HEADER } from './values.ts';
 
 const MAX_ATTEMPTS_DEFAULT = 10;
@@ -23,7 +31,7 @@ const POLL_MS = 5;
 /** Ends a test whose jobs enqueue each other endlessly. */
 const FOLLOW_UP_JOBS_MAX = 10_000;
 
-/** A cancel aborts the signal directly, and the test mode has no timeouts. */
+/** A cancel and a task's timeout abort the signal directly. */
 const TEST_LEASE: LeaseControl = {
   check: async () => undefined,
   watch: () => undefined,
@@ -34,7 +42,9 @@ interface Entry {
   readonly offset: number;
   readonly appendTime: number;
   readonly record: TaskRecord;
-  readonly options: EnqueueOptions;
+  readonly options: Submission;
+  /** True from the job's death until its hook `onDead` has succeeded. */
+  isUnreported?: boolean;
   readonly canceled: AbortController;
   readonly status: { -readonly [Key in keyof TaskStatus]: TaskStatus[Key] };
 }
@@ -45,6 +55,7 @@ export class TestBackend implements Backend {
   readonly #store = new MemoryStore();
   readonly #entries = new Map<string, Entry>();
   readonly #byIdempotencyKey = new Map<string | undefined, Entry>();
+  readonly #byDebounceKey = new Map<string, Entry>();
   #fence = 0;
   /** Set when the test mode has ended, so that no wait outlives its test. */
   isClosed = false;
@@ -85,12 +96,16 @@ export class TestBackend implements Backend {
         throw new RangeError(
           `the jobs have enqueued over ${FOLLOW_UP_JOBS_MAX} more jobs; use run(id) to run one`,
         );
-      if (!hasEnded(entry.status.state) && entry.status.state !== 'running') await this.#attempt(entry);
+      try {
+        if (!hasEnded(entry.status.state) && entry.status.state !== 'running') await this.#attempt(entry);
+      } finally {
+        if (entry.isUnreported) await this.#reportDeath(entry);
+      }
     }
   }
 
-  async enqueue(record: TaskRecord, options: EnqueueOptions): Promise<EnqueuedJob> {
-    const { afterMs, at, idempotencyKey } = options;
+  async enqueue(record: TaskRecord, options: Submission): Promise<EnqueuedJob> {
+    const { afterMs, at, idempotencyKey, debounce } = options;
     const first = this.#byIdempotencyKey.get(idempotencyKey);
     if (first !== undefined) {
       const content = ({ value, key, headers }: TaskRecord): string =>
@@ -108,7 +123,16 @@ export class TestBackend implements Backend {
     const entry = { offset, appendTime, record, options, status, canceled: new AbortController() };
     this.#entries.set(id, entry);
     if (idempotencyKey !== undefined) this.#byIdempotencyKey.set(idempotencyKey, entry);
+    if (debounce !== undefined)
+      this.#debounce(JSON.stringify([record.headers[0], record.key, debounce.key]), entry);
     return { id, duplicate: false };
+  }
+
+  /** No time passes in the test mode, so a burst lasts until its job runs. */
+  #debounce(key: string, entry: Entry): void {
+    const earlier = this.#byDebounceKey.get(key);
+    if (earlier?.status.state === 'scheduled') earlier.status.state = 'canceled';
+    this.#byDebounceKey.set(key, entry);
   }
 
   async status(id: string, { maxWaitMs = Infinity, signal }: WaitForJobOptions): Promise<TaskStatus | null> {
@@ -154,20 +178,38 @@ export class TestBackend implements Backend {
     await sleep(POLL_MS, signal);
   }
 
-  async #attempt({ offset, appendTime, record, status, canceled: { signal } }: Entry): Promise<void> {
-    const { maxAttempts = MAX_ATTEMPTS_DEFAULT } = this.#queue.settings;
+  async #reportDeath(entry: Entry): Promise<void> {
+    const { record, status } = entry;
+    const death = { id: status.id, error: status.error ?? '', attempts: status.attempts, diedAt: Date.now() };
+    // The hook may call `run` itself.
+    entry.isUnreported = false;
+    await runDeadHook(this.#queue, record.headers[0]![1], asBytes(record), death).catch((error: unknown) => {
+      entry.isUnreported = true;
+      throw error;
+    });
+  }
+
+  async #attempt(entry: Entry): Promise<void> {
+    const { offset, appendTime, record, status } = entry;
+    const { signal } = entry.canceled;
+    const limits = this.#queue.tasks.get(record.headers[0]![1])?.limits;
+    const maxAttempts = Math.min(
+      this.#queue.settings.maxAttempts ?? MAX_ATTEMPTS_DEFAULT,
+      limits?.maxAttempts ?? Infinity,
+    );
     const source = { logUid: this.#logUid, openStore: () => this.#store, leaseOf: () => TEST_LEASE };
     const claim = {
       log: this.#queue.name,
       attempt: ++status.attempts,
       maxAttempts,
       fence: ++this.#fence,
-      signal,
     };
     status.state = 'running';
     status.dueAt = null;
     try {
-      const value = await runJob(this.#queue, source, { ...asBytes(record), offset, appendTime }, claim);
+      const value = await withTaskTimeout(limits?.timeoutMs ?? Infinity, signal, (signal) =>
+        runJob(this.#queue, source, { ...asBytes(record), offset, appendTime }, { ...claim, signal }),
+      );
       if (signal.aborted) return;
       const encoded = encodeResult(value, () => status.id);
       status.state = 'done';
@@ -181,7 +223,29 @@ export class TestBackend implements Backend {
       if (action === 'snooze' || action === 'release') status.attempts -= 1;
       else status.error = failureText(error);
       status.state = action === 'dead' || status.attempts >= maxAttempts ? 'dead' : 'retrying';
+      entry.isUnreported = status.state === 'dead';
       throw error;
     }
   }
+}
+
+/** As in a worker, the signal is aborted at the timeout, and a handler that ignores it is abandoned later. */
+async function withTaskTimeout(
+  afterMs: number,
+  canceled: AbortSignal,
+  run: (signal: AbortSignal) => Promise<unknown>,
+): Promise<unknown> {
+  if (afterMs === Infinity) return run(canceled);
+  const timeout = new AbortController();
+  const expire = (): Error => {
+    timeout.abort(new LocalError(LocalCode.TIMED_OUT, timeoutText('task', afterMs), 'none'));
+    return timeout.signal.reason;
+  };
+  const work = run(AbortSignal.any([canceled, timeout.signal]));
+  return withTimeout(work, { afterMs, graceMs: Math.min(afterMs, TIMEOUT_GRACE_MS), expire }).catch(
+    (error) => {
+      const isFinal = error instanceof JobError && error.action === 'dead';
+      throw timeout.signal.aborted && !isFinal ? timeout.signal.reason : error;
+    },
+  );
 }

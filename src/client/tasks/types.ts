@@ -59,6 +59,37 @@ export interface QueueOptions extends GroupChanges {
   hooks?: QueueHooks | undefined;
 }
 
+/** A task's own retry policy. The queue's `maxAttempts` and `timeoutMs` are the defaults and the upper limits. */
+export interface TaskLimits {
+  /** The number of attempts after which a job is dead. Attempts that crash their worker count. */
+  maxAttempts?: number | undefined;
+  /** The delay before the second attempt. It doubles with each attempt, up to `maxDelayMs`. */
+  delayMs?: number | undefined;
+  /** The longest delay between attempts. */
+  maxDelayMs?: number | undefined;
+  /** An attempt that takes longer than this fails. */
+  timeoutMs?: number | undefined;
+}
+
+/** The options of `queue.task`. */
+export interface TaskOptions<Input = unknown> extends TaskLimits {
+  /**
+   * Runs at least once after each death of a job, on any worker that declares it, and is retried if it throws. If
+   * the input is invalid, the hook gets it without validation.
+   */
+  onDead?: ((input: Input, job: DeadJob) => unknown) | undefined;
+}
+
+/** Describes the death of a job to the hook `onDead`. */
+export interface DeadJob extends Pick<TaskJob, 'id' | 'queue' | 'task' | 'key' | 'headers'> {
+  /** The error of the last attempt, or the reason for the death if that attempt has reported none. */
+  readonly error: string;
+  /** The number of times that the job was claimed. */
+  readonly attempts: number;
+  /** When the job died, in Unix milliseconds. A job that is retried by hand can die again. */
+  readonly diedAt: number;
+}
+
 /** Each hook must call `next` once. The queue uses the outcome of `next`, unless the hook throws. */
 export interface QueueHooks {
   /** Wraps each call of `enqueue` or `enqueueMany`, in the caller's async context. */
@@ -89,8 +120,20 @@ export interface EnqueueOptions {
   at?: Date | number | undefined;
   /** A repeated call with this key returns the first job, for ten minutes by default. */
   idempotencyKey?: string | undefined;
+  /** Delays the job, and replaces the task's job with the same `key` and debounce key unless that job is due. */
+  debounce?: Debounce | undefined;
   /** Metadata that the handler receives in `job.headers`. */
   headers?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Merges a burst of calls into one job, which has the last input. The replaced jobs are canceled. */
+export interface Debounce {
+  /** Identifies the burst within one task and one tenant; 1 to 256 bytes. */
+  key: string;
+  /** The job is due this many milliseconds after the last call. */
+  ms: number;
+  /** The job is due at most this long after the first call of its burst. Default: no limit. */
+  maxWaitMs?: number | undefined;
 }
 
 /** A job that the queue has stored. */
@@ -207,7 +250,8 @@ export interface TestQueue {
   readonly jobs: readonly TestJob[];
   /**
    * Runs one attempt of the given job, or of each unfinished job, including delayed and newly enqueued ones.
-   * Rejects with the first error of a handler. The next call retries that job with its stored steps.
+   * Rejects with the first error of a handler. The next call retries that job with its stored steps. A
+   * job that dies runs its hook `onDead` first.
    */
   run(id?: string): Promise<void>;
   /** Ends the test mode. */

@@ -169,3 +169,8 @@ async def change_state_async():
 def count_cache_uses():
     caches["default"].uses = getattr(caches["default"], "uses", 0) + 1
     return caches["default"].uses
+
+
+@task(max_attempts=1, job_timeout=0.2)
+async def time_out_once():
+    await asyncio.sleep(3600)

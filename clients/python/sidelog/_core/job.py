@@ -99,6 +99,8 @@ Handler = Callable[[Job], object]
 
 def error_text(error: BaseException) -> str:
     """Returns the message with its causes, and then the stack trace with the innermost frame first."""
+    if getattr(type(error), "is_verbatim", False):
+        return str(error)
     chain: list[BaseException] = []
     cause: BaseException | None = error
     while cause is not None and len(chain) < _CAUSES_MAX:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import enum
 import math
+import random
 import typing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from struct import pack, unpack_from
 from typing import NamedTuple
 
@@ -41,6 +42,9 @@ _TLV_RESULT_SIZE_MAX = 0x11
 _LEASE_AFTER_DISCONNECT = 5.0  # the server shortens a lease to this when its connection ends
 _SETTLE_PATIENCE = 10.0
 _WATCHED_INTERVAL = 0.5
+TIMEOUT_GRACE = 10.0  # seconds from the timeout until the worker abandons the handler
+_JITTER_SHARE = 0.2  # as in the server's backoff
+_DELAY_MS_MAX = 7 * 86_400_000
 # From this attempt on, a job whose lease has expired runs alone, so that a job that crashes the process
 # uses only its own attempts.
 _ISOLATED_FROM_ATTEMPT = 3
@@ -63,13 +67,32 @@ class Link(typing.Protocol):
     ended_at: float | None
 
 
+class AttemptLimits(NamedTuple):
+    """Limits for one job that are stricter than its group's. The worker enforces them when it settles."""
+
+    max_attempts: float  # infinity leaves the group's limit, here and in `timeout`
+    timeout: float
+    backoff_ms: tuple[int, int] | None  # the first and the longest delay; None leaves them to the server
+
+    def delay_ms_after(self, attempt: int) -> int:
+        if self.backoff_ms is None:
+            return NONE
+        delay_ms = min(self.backoff_ms[0] << min(attempt - 1, 32), self.backoff_ms[1])
+        return min(int(delay_ms * (1 + _JITTER_SHARE * random.random())), _DELAY_MS_MAX)
+
+
+def timeout_text(owner: str, timeout: float) -> str:
+    return f"the attempt did not finish in the {owner}'s timeout of {timeout:g} s"
+
+
 @dataclass(eq=False)
 class Lease:
     job: Job
     token: bytes
     seconds: float
     is_suspect: bool
-    timeout: float = math.inf  # the group's limit for one attempt
+    is_alone: bool = False  # an earlier lease of the job has expired
+    timeout: float = math.inf  # the limit for one attempt
     result_size_max: int | None = None  # None if the group keeps no results
     pin: bytes = NO_EXT  # of the log, if the claim named one
     claimed_at: float = 0
@@ -81,6 +104,17 @@ class Lease:
     is_canceled: bool = False  # a task's job was canceled, which causes no warning
     judges_own_abort: bool = False  # a task decides itself whether an abort has cut its work short
     is_watched: bool = False  # the job emits output, so somebody may be waiting for a cancel to take effect
+    limits: AttemptLimits | None = None
+    has_own_timeout: bool = False  # `timeout` is shorter than the group's, so the server does not know it
+    is_settled: bool = False  # the attempt has timed out, and its handler only keeps its slot
+
+    def restrict(self, limits: AttemptLimits) -> None:
+        """Applies the job's own limits. A job that has used up its attempts does not run, even alone."""
+        job, self.limits = self.job, limits
+        self.job = replace(job, max_attempts=int(min(job.max_attempts, limits.max_attempts)))
+        isolated_from = min(_ISOLATED_FROM_ATTEMPT, self.job.max_attempts)
+        self.is_suspect = self.is_alone and isolated_from <= job.attempt <= limits.max_attempts
+        self.has_own_timeout, self.timeout = limits.timeout < self.timeout, min(limits.timeout, self.timeout)
 
     @property
     def extend_at(self) -> float:
@@ -105,7 +139,7 @@ class Lease:
     def timeout_error(self, now: float) -> str | None:
         """The margin allows for the server's timer, which started slightly before the worker's."""
         is_late = now + 0.1 >= self.claimed_at + self.timeout
-        return f"the attempt did not finish in the group's timeout of {self.timeout:g} s" if is_late else None
+        return timeout_text("task" if self.has_own_timeout else "group", self.timeout) if is_late else None
 
 
 @dataclass(eq=False)
@@ -127,6 +161,15 @@ class Settlement:
         if self.result is not None:
             return self.lease.token + pack(">B", self.result.kind) + long_bytes(self.result.data)
         return self.lease.token + pack(">BQ", self.action, self.delay_ms) + text(self.error)
+
+    def apply_limits(self, limits: AttemptLimits) -> None:
+        """Makes a failed last attempt final, and gives any other failure the job's own backoff."""
+        if self.action != Action.AGAIN:
+            return
+        if self.lease.job.attempt >= limits.max_attempts:
+            self.action, self.delay_ms = Action.DEAD, NONE
+        elif self.delay_ms == NONE:
+            self.delay_ms = limits.delay_ms_after(self.lease.job.attempt)
 
     def replace_snooze(self) -> None:
         """Counts the attempt, for a server that cannot snooze. RELEASE is only for jobs that never ran."""
@@ -195,7 +238,7 @@ class GroupRequests:
             record = decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time)
             job = Job(record, attempt, max_attempts, unpack_from(">Q", token, 20)[0], log=self.log)
             is_suspect = bool(flags & 1) and attempt >= min(_ISOLATED_FROM_ATTEMPT, max_attempts)
-            leases.append(Lease(job, token, lease_ms / 1000, is_suspect))
+            leases.append(Lease(job, token, lease_ms / 1000, is_suspect, bool(flags & 1)))
         ext = fields.end()
         timeout_ms = Fields(ext.get(_TLV_TIMEOUT, bytes(4))).number("I")
         size_max = Fields(ext[_TLV_RESULT_SIZE_MAX]).number("I") if _TLV_RESULT_SIZE_MAX in ext else None

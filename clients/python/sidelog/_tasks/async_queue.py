@@ -72,7 +72,7 @@ class AsyncQueue(BaseQueue[AsyncClient]):
 
     @property
     def task(self) -> _AsyncTaskDecorator:
-        """Decorates a function of (input, job), (input) or (). It accepts `name` and `schema`."""
+        """Decorates a function of (input, job), (input) or (). `TaskOptions` lists its options."""
         return functools.partial(self._define, AsyncTask)
 
     async def enqueue(
@@ -107,7 +107,7 @@ class AsyncQueue(BaseQueue[AsyncClient]):
                 yield event
 
     async def setup(self, *, timeout: Duration | None = None) -> None:
-        """Creates the queue and writes its settings and crons, as a worker does when it starts."""
+        """Creates the queue and writes its settings, crons and hooks, as a worker does when it starts."""
         await self._apply_setup(timeout)
 
     def worker(self, **options: Unpack[QueueWorkerOptions]) -> AsyncWorker:
@@ -145,7 +145,8 @@ class AsyncQueue(BaseQueue[AsyncClient]):
     async def _check_setup(self) -> None:
         """Fails an application's startup if its worker cannot run. The worker itself waits out an outage."""
         try:
-            await self._call(lambda backend: backend.setup(lambda _: None), deadline_after(_CHECK_TIMEOUT))
+            deadline = deadline_after(_CHECK_TIMEOUT)
+            await self._call(lambda backend: backend.setup(lambda _: None, self._hooks_for), deadline)
         except Error as error:
             if not error.retriable:
                 raise

@@ -20,11 +20,14 @@ from typing import (
 from .._core import admin, logs
 from .._core.admin import GroupChanges
 from .._core.append import encode_append_options
+from .._core.leases import AttemptLimits
 from .._core.status import RESPONSE_GRACE, result_in
 from .._core.wire import Duration, check_names, milliseconds
 from .._io.session import Session, countdown, deadline_after
 from .._links import format_link
 from .._replacement import logger
+from .dead_hooks import DeadHooks
+from .debounce import DebouncedCall
 from .dispatch import TaskDispatcher
 from .format import QUEUE_NAME_LENGTH_MAX, TASK_GROUP, check_name, task_record
 from .ids import decode_job_id
@@ -89,6 +92,7 @@ class BaseQueue[ClientT](abc.ABC):
         checkpoints_ms = None if checkpoints is None else milliseconds("checkpoints", checkpoints, 365_000)
         self._setup = QueueSetup(name, settings, log_settings, checkpoints_ms)
         self._tasks: dict[str, BaseTask[Any, Any]] = {}
+        self._limits: dict[str, AttemptLimits] = {}  # of the tasks that have their own
         self._writers: weakref.WeakKeyDictionary[Session, QueueWriter] = weakref.WeakKeyDictionary()
         self._memory: MemoryQueue | None = None
         self._warned: set[str] = set()
@@ -144,7 +148,7 @@ class BaseQueue[ClientT](abc.ABC):
             logger.warning("queue %s: %s", self.name, message)
 
     def _tester(self, memory: MemoryQueue) -> QueueTester:
-        return QueueTester(memory, TaskDispatcher([self]).handle)
+        return QueueTester(memory, TaskDispatcher([self]).handle, self._tasks)
 
     def _define(
         self, kind: type[BaseTask[Any, Any]], function: Any = None, **options: Unpack[TaskOptions]
@@ -155,6 +159,8 @@ class BaseQueue[ClientT](abc.ABC):
         task = kind(self, function, options)
         if self._tasks.setdefault(task.name, task).function is not function:
             raise ValueError(f"the queue already has a task named {task.name!r}; pass another name=")
+        if task._limits is not None:
+            self._limits.setdefault(task.name, task._limits)
         return self._tasks[task.name]
 
     def _worker_arguments(self, options: QueueWorkerOptions) -> dict[str, Any]:
@@ -167,9 +173,14 @@ class BaseQueue[ClientT](abc.ABC):
 
     async def _apply_setup(self, timeout: Duration | None) -> None:
         found: list[str] = []
-        await self._call(lambda backend: backend.setup(found.append), deadline_after(timeout))
+        await self._call(
+            lambda backend: backend.setup(found.append, self._hooks_for), deadline_after(timeout)
+        )
         for warning in found:
             logger.warning("queue %s: %s", self.name, warning)
+
+    def _hooks_for(self, log_uid: bytes) -> DeadHooks:
+        return DeadHooks(self, log_uid)
 
     async def _enqueue_many(
         self, name: str, inputs: Iterable[object], options: BatchOptions
@@ -188,6 +199,12 @@ class BaseQueue[ClientT](abc.ABC):
             options.get("idempotency_key"),
             options.get("replace", False),
         )
+        debounce = options.get("debounce")
+        debounced = None if debounce is None else DebouncedCall(debounce)
+        if debounced is not None:
+            if due is not None:
+                raise ValueError("debounce cannot be combined with at or after")
+            due = debounced.due
         if name in self._tasks:
             values = [self._tasks[name]._signature.encode_input(each) for each in inputs]
         else:
@@ -196,7 +213,7 @@ class BaseQueue[ClientT](abc.ABC):
         call = EnqueueCall(self.name, name, options.get("key"), dict(options.get("headers") or {}))
         with hooked(self.around_enqueue, call):
             records = [task_record(name, value, call.key, call.headers) for value in values]
-            submission = Submission(records, once, due, options)
+            submission = Submission(records, once, due, options, debounced)
             return await self._call(lambda backend: backend.enqueue(submission), deadline)
 
     async def _wait(self, job_id: str, max_wait: Duration | None, timeout: Duration | None) -> TaskStatus:

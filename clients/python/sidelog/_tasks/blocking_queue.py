@@ -66,7 +66,7 @@ class Queue(BaseQueue[Client]):
 
     @property
     def task(self) -> _TaskDecorator:
-        """Decorates a function of (input, job), (input) or (). It accepts `name` and `schema`."""
+        """Decorates a function of (input, job), (input) or (). `TaskOptions` lists its options."""
         return functools.partial(self._define, Task)
 
     def enqueue(self, task: str, input: object = NO_INPUT, **options: Unpack[EnqueueOptions]) -> Enqueued:
@@ -98,7 +98,7 @@ class Queue(BaseQueue[Client]):
             yield from events
 
     def setup(self, *, timeout: Duration | None = None) -> None:
-        """Creates the queue and writes its settings and crons, as a worker does when it starts."""
+        """Creates the queue and writes its settings, crons and hooks, as a worker does when it starts."""
         run_inline(self._apply_setup(timeout))
 
     def worker(self, **options: Unpack[QueueWorkerOptions]) -> Worker:

@@ -14,12 +14,14 @@ from .._core.leases import Lease
 from .._io.handoff import run_on_loop
 from .._io.session import Session
 from .._replacement import logger
-from .._work.dispatcher import Dispatcher, LeaseKeeper, Warn
+from .._work.dispatcher import Companion, Dispatcher, LeaseKeeper, Warn
 from .crons import recreate_crons
+from .dead_hooks import DeadHooks
 from .format import header_text
 from .ids import JobRef
 from .job import JobOrigin, run_inline
 from .journal import LogJournal
+from .limits import refuse_exhausted
 from .retired_runs import RetiredRuns, marked_cron_of
 
 if TYPE_CHECKING:
@@ -37,6 +39,7 @@ class TaskDispatcher(Dispatcher):
         self._is_testing = any(each._memory is not None for each in queues)
         self._reported: set[tuple[str, str]] = set()
         self._retired_runs: dict[str, RetiredRuns] = {}  # for each prepared log
+        self._hooks: dict[str, DeadHooks] = {}
 
     async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
         if self._is_testing:
@@ -45,14 +48,30 @@ class TaskDispatcher(Dispatcher):
         info = await session.run(session.router.on_any_cluster(lambda: setup.apply(warn, is_worker=True)))
         log_uid = bytes.fromhex(info.uid)
         self._retired_runs[log] = RetiredRuns(log, log_uid, warn)
+        hooks = self._hooks.setdefault(log, self._queues[log]._hooks_for(log_uid))
+        hooks.log_uid = log_uid
+        await session.run(hooks.apply(warn))
         return pin_of_uid(log_uid)
+
+    def companions_of(self, log: str) -> list[Companion]:
+        return self._hooks[log].companions()
+
+    def limit(self, log: str, leases: list[Lease]) -> None:
+        if by_task := self._queues[log]._limits:
+            for lease in leases:
+                if limits := by_task.get(header_text(lease.job.record, "task") or ""):
+                    lease.restrict(limits)
 
     async def maintain(self, session: Session, log: str) -> None:
         if crons := self._queues[log]._setup.crons:
             await session.run(recreate_crons(log, crons))
+        if self._hooks[log].has_undeclared:
+            await session.run(self._hooks[log].remove_undeclared())
 
     def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
         job, loop = lease.job, asyncio.get_running_loop()
+        if lease.limits is not None and job.attempt > lease.limits.max_attempts:
+            return lambda _: run_on_loop(loop, refuse_exhausted(session, lease))
         owner, lease.judges_own_abort = self._queues[job.log], True
         open_journal = functools.partial(LogJournal, loop, session, owner._setup, keeper, lease)
         origin = JobOrigin(

@@ -64,6 +64,15 @@ def header_text(record: Record, name: str) -> str | None:
     return None
 
 
+def own_headers(record: Record) -> dict[str, str]:
+    """Returns the headers from `enqueue` and its hook."""
+    return {
+        name: value.decode(errors="replace")
+        for name, value in record.headers
+        if name not in ("task", NONCE_HEADER, LOST_HEADER, CRON_MARK_HEADER)
+    }
+
+
 def _refuse_constant(name: str) -> NoReturn:
     raise ValueError(f"{name} is not a JSON value")
 

@@ -14,7 +14,7 @@ from .._core.job import Dead, Job
 from .._core.records import encode_json
 from .._io.handoff import run_on_loop
 from .cancellation import CancellationWatch
-from .format import CRON_MARK_HEADER, LOST_HEADER, NONCE_HEADER, decode_json, header_text
+from .format import LOST_HEADER, NONCE_HEADER, decode_json, header_text, own_headers
 from .guards import describe_losses, guard_losses
 from .ids import JobRef
 from .journal import Journal
@@ -84,11 +84,7 @@ class BaseTaskJob:
     @property
     def headers(self) -> dict[str, str]:
         """The headers from `enqueue` and its hook."""
-        return {
-            name: value.decode(errors="replace")
-            for name, value in self.record.headers
-            if name not in ("task", NONCE_HEADER, LOST_HEADER, CRON_MARK_HEADER)
-        }
+        return own_headers(self.record)
 
     def step_key(self, name: str) -> str:
         """Returns an idempotency key for a step's side effect. It is the same in every attempt of the job."""

@@ -26,6 +26,7 @@ from .._core.wire import NO_EXT
 from .._io.permits import Permits
 from .._io.session import Session, holding, sleep_unless
 from .._work.dispatcher import Warn
+from .dead_hooks import DeadHooks
 from .format import NONCE_HEADER, TASK_GROUP, journal_log_of, output_key_of
 from .ids import JobRef, UnknownJob, foreign_job
 from .reading import KeyReader, OutputDecoder
@@ -55,13 +56,14 @@ class RemoteQueue:
         self._setup, self._writer, self._session, self._deadline = setup, writer, session, deadline
         self._log = setup.name
 
-    async def setup(self, warn: Warn) -> None:
+    async def setup(self, warn: Warn, hooks_for: Callable[[bytes], DeadHooks]) -> None:
         await self._connect()
-        await self._run(self._session.router.on_any_cluster(lambda: self._setup.apply(warn)))
+        info = await self._run(self._session.router.on_any_cluster(lambda: self._setup.apply(warn)))
+        await self._run(hooks_for(bytes.fromhex(info.uid)).apply(warn))
 
     async def enqueue(self, submission: Submission) -> list[Enqueued]:
         await self._connect()
-        records, once, due, _ = submission
+        records, once, due, _, _ = submission
         if len(records) != 1 or once is not None or due is not None or self._deadline != math.inf:
             return await self._store(self._append, submission)
         record, writer = encode(records[0]), self._writer
@@ -186,7 +188,7 @@ class RemoteQueue:
     def _append(
         self, log_uid: bytes, producers: ProducerPool, submission: Submission, jobs: list[Enqueued]
     ) -> Operation[None]:
-        records, once, due, _ = submission
+        records, once, due, _, debounce = submission
         if once is None and due is None:
             for batch in encoded_batches(records, self._session.router.max_batch):
                 yield from self._append_batch(log_uid, producers, batch, jobs)
@@ -195,6 +197,12 @@ class RemoteQueue:
         if due is not None:
             record = record._replace(headers=[*record.headers, (NONCE_HEADER, os.urandom(16).hex())])
         fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
+        if debounce is not None:
+            number, duplicate = yield from debounce.store(
+                self._log, log_uid, once, encode(record), fingerprint
+            )
+            jobs.append(Enqueued(JobRef(log_uid, number, is_delayed=True).id, duplicate))
+            return
         target = KeyedAppend(KnownLogs(), self._log, pin_of_uid(log_uid), once, due)
         receipt, _pin = yield from target.store(encode(record), fingerprint)
         number = cast(int, receipt.offset if due is None else receipt.scheduled_id)

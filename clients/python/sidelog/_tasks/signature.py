@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import functools
 import inspect
@@ -71,6 +72,13 @@ class TaskSignature:
             return (self._decode_input(data), job)[: self._count]
         except Exception as error:
             raise Dead(f"the input of the task {self._name!r} is invalid: {error}") from None
+
+    def input_of_dead(self, data: bytes | None) -> Any:
+        """A job may have died of its invalid input, so that input is returned without validation."""
+        for decode in (self._decode_input, decode_json):
+            with contextlib.suppress(Exception):
+                return decode(data)
+        return None
 
     def dump_result(self, value: Any) -> Any:
         """The job has succeeded, so the worker reports a result that cannot be stored only as missing."""

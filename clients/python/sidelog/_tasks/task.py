@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
+from annotationlib import Format
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AbstractContextManager
-from typing import (
-    TYPE_CHECKING,
-    Any,
-    TypedDict,
-)
+from datetime import datetime
+from typing import TYPE_CHECKING, Any
 
 from .._core.job import Job
+from .._core.records import Record
 from .._core.wire import Duration, milliseconds
 from .crons import DeclaredCron
-from .format import TASK_GROUP, check_name, task_record
+from .format import TASK_GROUP, check_name, own_headers, task_record
 from .job import AsyncTaskJob, JobOrigin, TaskJob
+from .limits import TaskLimits, parse_limits
 from .signature import NO_INPUT, TaskSignature
+from .values import DeadJob
 
 if TYPE_CHECKING:
     from .base_queue import BaseQueue
@@ -27,11 +29,12 @@ type AsyncFunction[InputT, ResultT] = (
 )
 
 
-class TaskOptions(TypedDict, total=False):
+class TaskOptions(TaskLimits, total=False):
     """The keyword arguments of `queue.task`."""
 
     name: str  # by default the function's name
     schema: Callable[..., Any] | None  # a pydantic model, or a function that returns the input or raises
+    on_dead: Callable[[Any, DeadJob], object] | None  # runs at least once after each death; may be async
 
 
 class BaseTask[InputT, ResultT]:
@@ -42,6 +45,10 @@ class BaseTask[InputT, ResultT]:
         self.function, self.__doc__ = function, function.__doc__
         self._queue = owner
         self._signature = TaskSignature(self.name, function, options.get("schema"), owner._warn_once)
+        self._limits = parse_limits(self.name, options, owner._setup.group_settings)
+        self._on_dead = options.get("on_dead")
+        if self._on_dead is not None:
+            _check_hook(self.name, self._on_dead)
 
     if not TYPE_CHECKING:  # type checkers report the call themselves
 
@@ -84,6 +91,24 @@ class BaseTask[InputT, ResultT]:
             if arguments:
                 arguments = (job._guard_input(arguments[0]), *arguments[1:])
             return self._signature.dump_result(await job._run(self.function, arguments))
+
+    def _report_death(
+        self, record: Record, job_id: str, error: str, attempts: int, died_at: datetime
+    ) -> object:
+        """Calls the hook `on_dead`, and returns its coroutine if it is async."""
+        assert self._on_dead is not None
+        key = None if record.key is None else record.key.decode(errors="replace")
+        job = DeadJob(job_id, self._queue.name, self.name, key, own_headers(record), error, attempts, died_at)
+        return self._on_dead(self._signature.input_of_dead(record.value), job)
+
+
+def _check_hook(task: str, hook: Callable[..., object]) -> None:
+    """A wrong signature would otherwise go unnoticed until the first job dies."""
+    try:
+        with contextlib.suppress(ValueError):  # some built-in functions have no signature
+            inspect.signature(hook, annotation_format=Format.FORWARDREF).bind(None, None)
+    except TypeError as error:
+        raise TypeError(f"on_dead of the task {task!r} must accept (input, job): {error}") from None
 
 
 def hooked[T](

@@ -10,6 +10,7 @@ from typing import Any, Literal, NamedTuple, TypedDict
 from .._core.records import Record
 from .._core.status import JobStatus
 from .._core.wire import Duration, Text
+from .debounce import Debounce, DebouncedCall
 from .ids import JobRef
 
 _TASK_STATES = {"not-reached": "waiting", "held": "running", "delayed": "retrying", "dying": "running"}
@@ -30,6 +31,7 @@ class EnqueueOptions(BatchOptions, total=False):
     at: datetime | None  # delays the job until this time, which must have a time zone
     idempotency_key: Text | None  # a repeated call with this key returns the first job
     replace: bool  # replaces the delayed job that has the same `idempotency_key`
+    debounce: Debounce | None  # replaces the job with the same debounce key, unless that job is due
 
 
 @dataclass(frozen=True)
@@ -49,6 +51,7 @@ class Submission(NamedTuple):
     once: bytes | None
     due: bytes | None
     options: EnqueueOptions
+    debounce: DebouncedCall | None = None
 
 
 @dataclass(frozen=True)
@@ -79,6 +82,20 @@ class TaskStatus:
     worker: str | None  # the worker that is running the job
     offset: int | None  # the offset of the job's record, once it is in the log
     scheduled_id: int | None  # only while the job has no offset
+
+
+@dataclass(frozen=True)
+class DeadJob:
+    """Describes the death of a job to the hook `on_dead`."""
+
+    id: str
+    queue: str
+    task: str
+    key: str | None
+    headers: dict[str, str]
+    error: str  # of the last attempt, or the reason for the death if that attempt has reported none
+    attempts: int  # the number of times that the job was claimed
+    died_at: datetime  # a job that is retried by hand can die again
 
 
 @dataclass(frozen=True)

@@ -24,6 +24,14 @@ class LeaseKeeper(typing.Protocol):
         """Extends the lease twice per second from now on."""
 
 
+class Companion(typing.NamedTuple):
+    """Another group that a worker serves with separate slots, so that its jobs never delay the others."""
+
+    log: str
+    group: str
+    dispatcher: Dispatcher
+
+
 class Dispatcher(abc.ABC):
     """Replaces a worker's handler. Its methods run on the worker's loop, so they must not block."""
 
@@ -42,3 +50,10 @@ class Dispatcher(abc.ABC):
     @abc.abstractmethod
     def label_of(self, pin: bytes, job: Job) -> str:
         """Identifies a job in the worker's warnings."""
+
+    def limit(self, log: str, leases: list[Lease]) -> None:  # noqa: B027
+        """Applies their own limits to the jobs of one claim."""
+
+    def companions_of(self, log: str) -> list[Companion]:
+        """The worker calls it after each `prepare`."""
+        return []

@@ -7,18 +7,20 @@ import functools
 import time
 from collections.abc import Awaitable, Callable
 
-from .._core.leases import Action, Ending, Lease, Settlement, settlement_for
+from .._core.errors import Error
+from .._core.leases import TIMEOUT_GRACE, Action, Ending, Lease, Settlement, settlement_for
 from .._core.results import ResultKind
 from .._core.wire import NONE
-from .._io.session import Session
+from .._io.session import Session, sleep_unless
 from .._io.threads import ThreadPool
 from .blocking import BLOCKING_ADVICE, BlockingDetector
 from .claimer import Claimer
+from .dispatcher import Companion
 from .handlers import Attempt
 from .source import Source
 from .state import WorkerOptions, WorkerState
 
-_TIMEOUT_GRACE = 10.0  # seconds from the group's timeout until the worker abandons the handler
+_COMPANION_PAUSE = 10.0  # seconds until a companion that has failed starts again
 _WATCH_INTERVAL = 0.5  # the end of a connection shortens leases without notifying the worker
 
 
@@ -31,15 +33,28 @@ class Engine:
         handler_loop: Callable[[], asyncio.AbstractEventLoop],
         run_logging: Callable[[Callable[[], None]], object],
         cancels_lost_jobs: bool,
+        pool: ThreadPool | None = None,
     ):
         self._router, self._options = session.router, options
         self._handler_loop, self._cancels_lost_jobs = handler_loop, cancels_lost_jobs
         self._state = WorkerState(run_logging)
         self._sources = [
-            Source(session, group, options.handler, self._state, self._on_lost) for group in options.groups
+            Source(session, group, options.handler, self._state, self._on_lost, self._add_companion)
+            for group in options.groups
         ]
         self._claimer = Claimer(self._sources, options, self._state, self._start)
-        self.pool = ThreadPool("sidelog-worker")
+        self.pool, self._owns_pool = pool or ThreadPool("sidelog-worker"), pool is None
+        self._new_engine = functools.partial(
+            Engine,
+            session,
+            handler_loop=handler_loop,
+            run_logging=run_logging,
+            cancels_lost_jobs=cancels_lost_jobs,
+            pool=self.pool,
+        )
+        self._companions: dict[tuple[str, str], tuple[Companion, asyncio.Task[None]]] = {}
+        self._companion_engines: set[Engine] = set()
+        self._is_stop_requested = False
         self._detector = BlockingDetector()
         self._attempts: dict[Lease, Attempt] = {}
         self._deadlines: list[asyncio.TimerHandle] = []
@@ -58,17 +73,24 @@ class Engine:
         finally:
             self._state.stop()
             self._interrupt()
-            for task in tasks:
+            for task in (*tasks, *(task for _, task in self._companions.values())):
                 task.cancel()
             for deadline in self._deadlines:
                 deadline.cancel()
-            self.pool.close()
+            if self._owns_pool:
+                self.pool.close()
         if self._state.failure is not None:
             raise self._state.failure
 
     def stop(self, timeout: float | None) -> None:
         """Stops claiming, and interrupts the handlers after `timeout` seconds or the worker's default."""
+        self._is_stop_requested = True
+        self._stop(timeout)
+
+    def _stop(self, timeout: float | None) -> None:
         self._state.stop()
+        for engine in self._companion_engines:
+            engine.stop(timeout)
         timeout = self._options.shutdown_timeout if timeout is None else timeout
         if timeout is not None:
             self._deadlines.append(asyncio.get_running_loop().call_later(timeout, self._interrupt))
@@ -76,8 +98,37 @@ class Engine:
     async def _work(self) -> None:
         await self._claimer.run()
         if not self._deadlines:
-            self.stop(None)
+            self._stop(None)
         await self._state.until(self._claimer.is_idle)
+        await asyncio.gather(*(task for _, task in self._companions.values()))
+        for companion, _ in self._companions.values():  # the last jobs may have left work for them
+            if self._options.until_empty and not self._is_stop_requested and self._state.failure is None:
+                await self._run_companion(companion, until_empty=True)
+
+    def _add_companion(self, companion: Companion) -> None:
+        if companion[:2] not in self._companions:
+            self._companions[companion[:2]] = (
+                companion,
+                asyncio.ensure_future(self._keep_companion(companion)),
+            )
+
+    async def _keep_companion(self, companion: Companion) -> None:
+        while not self._state.stopping.done():
+            try:
+                await self._run_companion(companion, until_empty=False)
+            except Error as error:
+                self._state.warn(f"log {companion.log}, group {companion.group}", error)
+                await sleep_unless(self._state.stopping, _COMPANION_PAUSE)
+            except Exception as error:
+                self._state.fail(error)
+
+    async def _run_companion(self, companion: Companion, until_empty: bool) -> None:
+        engine = self._new_engine(self._options.of_companion(companion, until_empty))
+        self._companion_engines.add(engine)
+        try:
+            await engine.run()
+        finally:
+            self._companion_engines.remove(engine)
 
     def _start(self, source: Source, lease: Lease) -> None:
         if time.monotonic() >= lease.ends_at(self._router.refused_at):
@@ -99,7 +150,7 @@ class Engine:
             if ending is not None and ending.kind == ResultKind.MISSING:
                 self._state.warn(source.label_of(lease), ending.data.decode())
             return
-        if lease.is_canceled:
+        if lease.is_canceled or lease.is_settled:
             return
         has_timed_out = lease.is_lost and lease.timeout_error(now)  # the loss was logged already
         if settlement.action == Action.DEAD or (settlement.action == Action.AGAIN and not has_timed_out):
@@ -129,11 +180,18 @@ class Engine:
     def _check(self, source: Source, lease: Lease, now: float) -> float:
         """Returns when the lease must be checked again."""
         ends_at = lease.ends_at(self._router.refused_at)
-        abandon_at = lease.claimed_at + lease.timeout + _TIMEOUT_GRACE
+        abandon_at = lease.claimed_at + lease.timeout + TIMEOUT_GRACE
         if now >= ends_at:
             source.lose(lease, "the lease could not be extended in time")
         if now >= abandon_at:
             # A thread cannot be killed, and a handler that hangs must not keep its slot forever.
             self._attempts.pop(lease).cancel()
             source.settle(Settlement(lease, Action.AGAIN, NONE, lease.timeout_error(now) or ""))
+        elif lease.has_own_timeout and lease.is_lost and not lease.is_settled:
+            # The server ends an attempt within twice the group's timeout, but does not know the job's own.
+            fail_at = min(abandon_at, lease.claimed_at + 2 * lease.timeout)
+            if now < fail_at:
+                return fail_at
+            self._attempts[lease].cancel()
+            source.settle_early(Settlement(lease, Action.AGAIN, NONE, lease.timeout_error(now) or ""))
         return abandon_at if lease.is_lost else ends_at

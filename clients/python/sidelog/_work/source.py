@@ -16,7 +16,7 @@ from .._core.leases import ALREADY_SETTLED, OK, Action, Claimed, GroupRequests, 
 from .._core.results import missing_result
 from .._core.wire import NO_EXT
 from .._io.session import Session
-from .dispatcher import Dispatcher
+from .dispatcher import Companion, Dispatcher
 from .state import WorkerState
 
 _MAINTENANCE_INTERVAL = 10.0  # seconds
@@ -32,11 +32,12 @@ class Source:
         handler: Handler | Dispatcher,
         state: WorkerState,
         on_lost: Callable[[Lease], None],
+        on_companion: Callable[[Companion], None],
     ):
         self.held: set[Lease] = set()  # until their handlers have ended
         self.settlements: list[Settlement] = []  # until the server has responded
         self._session, self._requests, self._state, self._on_lost = session, requests, state, on_lost
-        self._handler = handler
+        self._handler, self._on_companion = handler, on_companion
         self._pin = NO_EXT  # of the log that a dispatcher has prepared
         self._is_prepared = False
         self._next_check: tuple[set[Lease], asyncio.Future[None]] | None = None
@@ -74,6 +75,8 @@ class Source:
         for lease in leases:
             lease.claimed_at, lease.renewed_at, lease.link = now, sent_at, link
             lease.pin = self._pin
+        if isinstance(self._handler, Dispatcher):
+            self._handler.limit(self._requests.log, leases)
         # The lease started at some time after the claim was sent. If that was long ago, the response may have
         # waited in the socket while this process was frozen, so the server must confirm the lease.
         if leases and now - sent_at > leases[0].seconds / 3 and not await self._extend(leases):
@@ -82,9 +85,19 @@ class Source:
         return claimed
 
     def settle(self, settlement: Settlement) -> None:
-        self.held.discard(settlement.lease)
-        self.settlements.append(settlement)
+        lease = settlement.lease
+        self.held.discard(lease)
+        if lease.limits is not None:
+            settlement.apply_limits(lease.limits)
+        if not lease.is_settled:
+            self.settlements.append(settlement)
         self._state.notify()
+
+    def settle_early(self, settlement: Settlement) -> None:
+        """Ends an attempt whose handler is still running. The handler keeps its slot until `settle`."""
+        self.settle(settlement)
+        settlement.lease.is_settled = settlement.lease.is_refused = True
+        self.held.add(settlement.lease)
 
     def lose(self, lease: Lease, reason: str) -> None:
         if not lease.is_lost:
@@ -162,6 +175,8 @@ class Source:
             await asyncio.wait([preparing, self._state.stopping], return_when=asyncio.FIRST_COMPLETED)
             if preparing.done():
                 self._pin, self._is_prepared = preparing.result(), True
+                for companion in dispatcher.companions_of(self._requests.log):
+                    self._on_companion(companion)
         except Error as error:
             # After a replacement, the worker waits even for a log that only another client may create.
             if not error.retriable and not self._survives(error) and self._pin == NO_EXT:

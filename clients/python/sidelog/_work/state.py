@@ -17,7 +17,7 @@ from .._core.wire import Duration, milliseconds, ranged
 from .._io.process import is_importing_main_module
 from .._io.session import sleep_unless
 from .._replacement import logger
-from .dispatcher import Dispatcher
+from .dispatcher import Companion, Dispatcher
 
 _WARNING_INTERVAL = 30.0  # seconds between warnings about an unreachable server
 
@@ -58,9 +58,12 @@ class WorkerOptions:
             raise ValueError(f"log must be a name, or a list of different names, not {log!r}")
         name = name or f"{socket.gethostname()[:64]}:{os.getpid()}"
         self.groups = [GroupRequests(each, group, name, milliseconds("lease", lease, 0.5)) for each in logs]
-        self.handler, self.until_empty = handler, until_empty
+        self.handler, self.name, self.until_empty = handler, name, until_empty
         self.parallel = ranged("parallel", parallel, 1, 1000)
         self.shutdown_timeout = seconds_or_none("shutdown_timeout", shutdown_timeout)
+
+    def of_companion(self, companion: Companion, until_empty: bool) -> WorkerOptions:
+        return WorkerOptions(*companion, self.parallel, 0, self.name, until_empty, self.shutdown_timeout)
 
 
 class WorkerState:

@@ -9,6 +9,7 @@ if django.VERSION < (6, 0):
 
 from ._backend import Backend
 from ._context import aemit, astep, current_job, emit, step, tenant
+from ._limits import LimitedTask
 from ._results import Result
 
-__all__ = ["Backend", "Result", "aemit", "astep", "current_job", "emit", "step", "tenant"]
+__all__ = ["Backend", "LimitedTask", "Result", "aemit", "astep", "current_job", "emit", "step", "tenant"]

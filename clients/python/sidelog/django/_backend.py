@@ -22,6 +22,7 @@ from ._checks import check_backend
 from ._context import current_key
 from ._held import send_held
 from ._history import History
+from ._limits import LimitedTask, limits_of
 from ._options import check_name, parse_options
 from ._registry import PlaceholderTask, find_task, import_tasks, register
 from ._results import UNFINISHED_STATES, Result, django_time, result_of, result_with_status
@@ -33,6 +34,7 @@ from ._transactions import open_transactions
 class Backend(BaseTaskBackend):
     """Stores a task immediately. Inside a transaction, the task waits for the commit."""
 
+    task_class = LimitedTask
     supports_defer = True
     supports_async_task = True
 
@@ -62,9 +64,10 @@ class Backend(BaseTaskBackend):
         try:
             check_name("queue_name", task.queue_name)
             check_task_name("a task's dotted path", task.module_path)
-        except ValueError as error:
+            limits = limits_of(task, self.options)
+        except (TypeError, ValueError) as error:
             raise InvalidTask(str(error)) from None
-        register(task)
+        register(task, limits)
 
     def enqueue(self, task: Task[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]) -> Result:
         self.validate_task(task)

@@ -12,11 +12,16 @@ from typing import Any
 from django.tasks import Task
 from django.utils.module_loading import autodiscover_modules
 
+from .._core.leases import AttemptLimits
+
 _tasks: dict[str, Task[..., Any]] = {}
+task_limits: dict[str, AttemptLimits] = {}  # of the tasks that have their own
 
 
-def register(task: Task[..., Any]) -> None:
+def register(task: Task[..., Any], limits: AttemptLimits | None) -> None:
     _tasks.setdefault(task.module_path, task)
+    if limits is not None:
+        task_limits.setdefault(task.module_path, limits)
 
 
 @functools.cache

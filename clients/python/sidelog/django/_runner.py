@@ -23,7 +23,7 @@ from ._backend import Backend
 from ._call import parse_input
 from ._crons import parse_cron
 from ._isolation import run_isolated
-from ._registry import find_task, import_tasks
+from ._registry import find_task, import_tasks, task_limits
 
 _attempt: ContextVar[TaskAttempt] = ContextVar("django_attempt")
 
@@ -33,7 +33,7 @@ class WorkerQueue(Queue):
         super().__init__(**backend.store.queue_arguments(queue_name))
         self._backend, self._queue_name, self._worker = backend, queue_name, worker
         self._adapted: dict[str, QueueTask[Any, Any]] = {}
-        self._adapting = Lock()
+        self._adapting, self._limits = Lock(), task_limits
         import_tasks(tuple(backend.store.options.imports))
         for name, entry in backend.store.options.crons.items():
             cron = parse_cron(backend, entry)

@@ -1,0 +1,195 @@
+// A task's own limits, its hook for dead jobs, and debounce, on a server and in the test mode.
+import { once } from 'node:events';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { JobError } from '../../../src/client/client.ts';
+import { Op } from '../../../src/wire/ops.ts';
+import { proxyTo } from '../../support/proxy.ts';
+import { until } from '../../support/sidecar.ts';
+import { drain, failureOf, gate, openQueue, start, stopAll } from './queues.ts';
+
+const test = suite('client/tasks/options');
+test.after.each(stopAll);
+
+const DEAD_LOG = 'shop.tasks.dead';
+const fail = (input) => Promise.reject(new Error(`failed ${input}`));
+const giveUp = () => Promise.reject(new JobError('gave up', { action: 'dead' }));
+
+test('a limit above that of the queue is refused when the task is defined', () => {
+  const queue = openQueue('shop', { timeoutMs: 1000 });
+  assert.throws(() => queue.task('a', { maxAttempts: 11 }, fail), /at most the queue's 10, not 11/);
+  assert.throws(() => queue.task('a', { timeoutMs: 1001 }, fail), /at most the queue's 1000/);
+  assert.throws(() => queue.task('a', { timeoutMs: 0 }, fail), /no limit/);
+  assert.throws(() => queue.task('a', { delayMs: 2, maxDelayMs: 1 }, fail), /at most its maxDelayMs/);
+  queue.task('a', { maxAttempts: 10, timeoutMs: 1000 }, fail);
+});
+
+test('a task has its own attempts and backoff, and the group stays as it is', async () => {
+  const { client, queue: open } = await start();
+  const queue = open('shop', { maxAttempts: 4, delayMs: 0 });
+  const starts: [number, number][] = [];
+  const mail = queue.task('mail', { maxAttempts: 3, delayMs: 100 }, (input, job) => {
+    starts.push([Date.now(), job.maxAttempts]);
+    return fail(input);
+  });
+  const jobs = [await mail.enqueue('m'), await queue.task('plain', fail).enqueue('p')];
+  await drain(queue);
+  const [own, plain] = await Promise.all(jobs.map(({ id }) => queue.status(id)));
+  assert.equal([own.state, own.attempts, plain.attempts, starts[0][1]], ['dead', 3, 4, 3]);
+  assert.match(own.error, 'failed m');
+  assert.ok(starts[1][0] - starts[0][0] >= 99 && starts[2][0] - starts[1][0] >= 199);
+  assert.is((await client.groups.describe('shop', 'tasks')).maxAttempts, 4);
+});
+
+test('a timeout fails the attempt, and a handler that ignores it keeps its slot', async () => {
+  const queue = (await start()).queue('shop');
+  const hang = gate();
+  const limits = { timeoutMs: 100, maxAttempts: 1 };
+  const polite = await queue.task('polite', limits, (_, job) => once(job.signal, 'abort')).enqueue();
+  const stuck = await queue.task('stuck', limits, () => hang.opened).enqueue();
+  const next = await queue.task('next', () => 1).enqueue();
+  void queue.work({ onError() {} });
+  for (const { id } of [polite, stuck])
+    assert.match((await failureOf(queue.result(id))).message, "task's timeout of 100 ms");
+  assert.is((await queue.status(next.id, { maxWaitMs: 100 })).state, 'waiting');
+  hang.open();
+  assert.is(await queue.result(next.id), 1);
+  assert.is((await queue.status(stuck.id)).state, 'dead');
+});
+
+test('a crash counts as an attempt, and the hook gets the input and the error', async () => {
+  const { client, queue: open } = await start();
+  const queue = open('shop');
+  const deaths = [];
+  const onDead = (input, job) => void deaths.push({ input, ...job });
+  const mail = queue.task('mail', { maxAttempts: 1, onDead }, () => 'it ran');
+  await queue.setup();
+  const { id } = await mail.enqueue({ to: 'ada' }, { key: 'acme', headers: { a: 'b' } });
+  await client.claim('shop', 'tasks', { leaseMs: 100 });
+  await drain(queue);
+  const [{ diedAt, error, ...death }] = deaths;
+  const job = { id, queue: 'shop', task: 'mail', key: 'acme', headers: { a: 'b' }, attempts: 2 };
+  assert.equal([death, deaths.length], [{ input: { to: 'ada' }, ...job }, 1]);
+  assert.match(error, 'lease expired');
+  assert.ok(Math.abs(Date.now() - diedAt) < 60_000);
+});
+
+test('a hook covers only later deaths of its task, even if they are retried or discarded first', async () => {
+  const { client, queue: open } = await start();
+  const before = open('shop');
+  await before.task('mail', giveUp).enqueue('early');
+  await drain(before);
+  const queue = open('shop');
+  const [deaths, blocked] = [[], gate()];
+  const onDead = (input) => blocked.opened.then(() => deaths.push(input));
+  const mail = queue.task('mail', { onDead }, giveUp);
+  const other = queue.task('other', giveUp);
+  void queue.work({ onError() {} });
+  await until(async () => (await client.groups.list(DEAD_LOG)).length === 1);
+  const jobs = [await mail.enqueue('a'), await mail.enqueue('b'), await other.enqueue('c')];
+  for (const { id } of jobs) await failureOf(queue.result(id));
+  await client.groups.retryJob('shop', 'tasks', 1);
+  await failureOf(queue.result(jobs[0].id));
+  assert.is((await client.groups.discardDead('shop', 'tasks')).discarded, 4);
+  blocked.open();
+  await until(async () => (await client.groups.list(DEAD_LOG))[0].backlog === 0);
+  assert.equal(deaths, ['a', 'b', 'a']);
+});
+
+test('a removed hook has no group, and one that returns soon misses no death', async () => {
+  const { client, queue: open } = await start();
+  const deaths = [];
+  const [hooked, plain] = [open('shop'), open('shop')];
+  hooked.task('mail', { onDead: (input) => deaths.push(input) }, giveUp);
+  await hooked.setup();
+  await plain.task('mail', giveUp).enqueue('meanwhile');
+  await drain(plain);
+  assert.equal(await client.groups.list(DEAD_LOG), []);
+  await drain(hooked);
+  assert.equal(deaths, ['meanwhile']);
+});
+
+test('a running hook survives a worker without it, and the deletion of the dead-letter log', async () => {
+  const { client, queue: open } = await start();
+  const deaths = [];
+  const queue = open('shop');
+  const mail = queue.task('mail', { onDead: (input) => deaths.push(input) }, giveUp);
+  await queue.setup();
+  void queue.work({ onError() {} });
+  await until(async () => (await client.groups.list(DEAD_LOG))[0].workerCount === 1);
+  await open('shop').setup();
+  assert.is((await client.groups.list(DEAD_LOG)).length, 1);
+  await client.logs.delete(DEAD_LOG);
+  await mail.enqueue('a');
+  await until(() => deaths.length === 1);
+});
+
+test('the last of concurrent debounced calls runs, and HTTP shares their keys', async () => {
+  const { server, queue: open } = await start();
+  const queue = open('shop');
+  const runs = [];
+  const index = queue.task('index', (input, job) => void runs.push([job.key, input]));
+  const options = { key: 'acme', debounce: { key: 'doc', ms: 60_000 } };
+  const jobs = await Promise.all([1, 2, 3].map((version) => index.enqueue(version, options)));
+  assert.is((await queue.status(jobs[0].id)).state, 'canceled');
+  const post = (query, value) =>
+    fetch(`http://${server.address}/v1/logs/shop/records?${query}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ value, key: 'acme', headers: { task: 'index' } }),
+    });
+  assert.is((await (await post('after=1m&debounce=doc&maxWait=1h', 4)).json()).replaced, true);
+  for (const query of ['debounce=doc', 'after=1s&maxWait=2s', 'after=2s&debounce=doc&maxWait=1s'])
+    assert.is((await post(query, 0)).status, 400, query);
+  const last = await index.enqueue(5, { ...options, debounce: { key: 'doc', ms: 10 } });
+  void queue.work();
+  await queue.result(last.id);
+  assert.equal(runs, [['acme', 5]]);
+  for (const debounce of [{ ms: 1 }, { key: 'a' }, { key: 7, ms: 1 }, { key: 'a', ms: 2, maxWaitMs: 1 }])
+    assert.instance(await failureOf(index.enqueue(0, { debounce })), TypeError);
+});
+
+test('a debounced request that was lost on its way does not replace a later call', async () => {
+  const { server, client, queue: open } = await start();
+  const proxy = await proxyTo(server.address);
+  const [slow, fast] = [{ connection: proxy.address }, {}].map((options) =>
+    open('shop', options).task('index', fail),
+  );
+  await slow.queue.setup();
+  const options = { debounce: { key: 'doc', ms: 60_000 } };
+  const lost = gate();
+  proxy.onRequest = (chunk, { upstream }) => (chunk[4] === Op.SCHEDULE ? lost.open() : upstream.write(chunk));
+  const earlier = slow.enqueue('earlier', options);
+  await lost.opened;
+  await fast.enqueue('later', options);
+  proxy.onRequest = null;
+  proxy.cut();
+  await earlier;
+  assert.equal(
+    (await client.schedules.list('shop')).records.map(({ value }) => `${value}`),
+    ['"later"'],
+  );
+});
+
+test('the test mode applies the limits, calls the hook, and debounces', async () => {
+  const queue = openQueue('shop', {});
+  const deaths = [];
+  const onDead = (input, job) => void deaths.push([input, job.error.split('\n')[0], job.attempts]);
+  const mail = queue.task('mail', { maxAttempts: 2, onDead }, fail);
+  const slow = queue.task('slow', { maxAttempts: 1, timeoutMs: 100, onDead }, () => new Promise(() => {}));
+  const index = queue.task('index', (version) => version);
+  const testQueue = queue.test();
+  await mail.enqueue('m');
+  await slow.enqueue('s');
+  for (let run = 0; run < 3; run++) await failureOf(testQueue.run());
+  assert.equal(deaths[0], ['m', 'Error: failed m', 2]);
+  assert.match(deaths[1][1], "task's timeout of 100 ms");
+  for (const key of ['a', 'a', 'b']) await index.enqueue(1, { key, debounce: { key: 'doc', ms: 5 } });
+  await testQueue.run();
+  assert.equal(
+    testQueue.jobs.map(({ state }) => state),
+    ['dead', 'dead', 'canceled', 'done', 'done'],
+  );
+});
+
+test.run();
