@@ -695,6 +695,7 @@ export const AREAS = {
       'test/http/trace-fingerprint',
       'test/memory-gate/stalled',
     ],
+    long: ['test/http/json/million'],
     steps: ['openapi', 'codegen'],
   },
   links: {

@@ -3,7 +3,17 @@
 // JSON value is stored as its JSON text. Input that a record cannot hold is rejected, never altered.
 import { isUtf8 } from 'node:buffer';
 import type { LogRecord } from '../client/types.ts';
-import { compactText, isWrittenAs, kindOf, membersOf, parsed, partsOf, stringBytes } from '../text/json.ts';
+import {
+  compactText,
+  isName,
+  isWrittenAs,
+  kindOf,
+  membersOf,
+  nameOf,
+  parsed,
+  partsOf,
+  stringBytes,
+} from '../text/json.ts';
 import type { JsonValue } from '../text/json.ts';
 import { excerpt } from '../text/lines.ts';
 import { U16_MAX } from '../wire/limits.ts';
@@ -23,12 +33,13 @@ export function recordOf(object: JsonValue, wholeLines: string, headersMax = U16
     throw new RangeError('expected an object with "value", and optionally "key" and "headers"');
   }
   const fields = new Array<JsonValue | undefined>(FIELDS.length);
-  for (const [name, given] of membersOf(object, FIELDS.length)) {
-    const index = fieldIndexOf(name, wholeLines);
+  const parts = partsOf(object, 2 * FIELDS.length + 1);
+  for (let i = 0; i < parts.length; i += 2) {
+    const index = fieldIndexOf(parts[i]!, wholeLines);
     if (fields[index] !== undefined) throw new RangeError(`"${FIELDS[index]}" appears twice`);
-    fields[index] = given;
+    fields[index] = parts[i + 1];
   }
-  const [value, key, headers, clientTime] = fields;
+  const { 0: value, 1: key, 2: headers, 3: clientTime } = fields;
   if (value === undefined) throw new RangeError('"value" is missing');
   return {
     value: bytesOf(value, 'value'),
@@ -64,24 +75,27 @@ function headersOf(headers: JsonValue | undefined, countMax: number): [string, B
   }
   const pairs = isList ? partsOf(headers, countMax).map(pairOf) : membersOf(headers, countMax);
   if (pairs.length > countMax) throw new RangeError(`a record must have at most ${countMax} headers`);
-  return pairs.map(([written, value]) => {
-    const name = utf8Of(written, 'a name').toString();
-    const bytes = bytesOf(value, `header ${excerpt(name)}`);
-    if (bytes !== null) return [name, bytes];
-    throw new RangeError(`header "${excerpt(name)}" must not be null; use "" or omit it`);
-  });
+  return pairs.map(headerOf);
 }
 
-function pairOf(pair: JsonValue): [JsonValue, JsonValue] {
+function headerOf({ 0: written, 1: value }: readonly JsonValue[]): [string, Buffer] {
+  const name = nameOf(written!) ?? refuseSurrogate('a name');
+  // The label for an error costs more than a plain string does.
+  const bytes =
+    (kindOf(value!) === 'string' && stringBytes(value!)) || bytesOf(value, `header ${excerpt(name)}`);
+  if (bytes !== null) return [name, bytes];
+  throw new RangeError(`header "${excerpt(name)}" must not be null; use "" or omit it`);
+}
+
+function pairOf(pair: JsonValue): readonly JsonValue[] {
   const parts = kindOf(pair) === 'array' ? partsOf(pair, 2) : [];
-  if (parts.length === 2 && kindOf(parts[0]!) === 'string') return [parts[0]!, parts[1]!];
+  if (parts.length === 2 && kindOf(parts[0]!) === 'string') return parts;
   throw new RangeError('each header must be a pair of name and value');
 }
 
 /** The index of a name in FIELDS. Throws RangeError. */
 function fieldIndexOf(written: JsonValue, wholeLines: string): number {
-  const plain = FIELDS.findIndex((field) => isWrittenAs(written, field));
-  if (plain >= 0) return plain;
+  for (let i = 0; i < FIELDS.length; i++) if (isWrittenAs(written, FIELDS[i]!)) return i;
   const name = utf8Of(written, 'a name').toString('utf8', 0, NAME_SIZE_SHOWN);
   if (FIELDS.includes(name)) return FIELDS.indexOf(name);
   const known = 'the fields are value, key, headers and clientTime';
@@ -97,7 +111,7 @@ function clientTimeOf(value: JsonValue | undefined): number | undefined {
 
 function bytesOf(value: JsonValue | undefined, field: string): Buffer | null {
   if (value === undefined || kindOf(value) === 'null') return null;
-  if (kindOf(value) === 'string') return utf8Of(value, `"${field}"`);
+  if (kindOf(value) === 'string') return stringBytes(value) ?? refuseSurrogate(`"${field}"`);
   const base64 = base64In(value);
   if (base64 === null) return compactText(value);
   // Buffer.from skips characters that are not base64, and a record must not lose bytes silently.
@@ -107,17 +121,19 @@ function bytesOf(value: JsonValue | undefined, field: string): Buffer | null {
 
 /** The string of an object that is exactly {"base64":"…"}; null for any other value. */
 function base64In(value: JsonValue): string | null {
-  const [member, second] = kindOf(value) === 'object' ? membersOf(value, 1) : [];
-  if (member === undefined || second !== undefined || kindOf(member[1]) !== 'string') return null;
-  const isBase64 = stringBytes(member[0])?.toString('latin1', 0, NAME_SIZE_SHOWN) === 'base64';
-  return isBase64 ? utf8Of(member[1], '"base64"').toString('latin1') : null;
+  const name = kindOf(value) === 'object' ? partsOf(value, 0)[0] : undefined;
+  if (name === undefined || !isName(name, 'base64')) return null;
+  const [, text, secondName] = partsOf(value, 2);
+  if (secondName !== undefined || kindOf(text!) !== 'string') return null;
+  return utf8Of(text!, '"base64"').toString('latin1');
 }
 
 function utf8Of(text: JsonValue, what: string): Buffer {
-  const bytes = stringBytes(text);
-  if (bytes === null)
-    throw new RangeError(`${what} contains half of a surrogate pair, which is not a character`);
-  return bytes;
+  return stringBytes(text) ?? refuseSurrogate(what);
+}
+
+function refuseSurrogate(what: string): never {
+  throw new RangeError(`${what} contains half of a surrogate pair, which is not a character`);
 }
 
 export function textOf(bytes: Buffer): string | { base64: string } {

@@ -256,6 +256,32 @@ export function isUtf8Range(buffer: Buffer, start: number, end: number): boolean
   return true;
 }
 
+const NAME_SLOT_COUNT = 64;
+const CACHED_NAME_SIZE_MAX = 40;
+/** It holds only ASCII, whose characters equal their bytes. */
+const recentNames: string[] = /* @__PURE__ */ Array.from({ length: NAME_SLOT_COUNT }, () => '');
+
+/**
+ * Decodes valid UTF-8 that probably repeats in every record, such as a header's name. Comparing a few bytes with a string
+ * that was decoded earlier is several times faster than decoding them again.
+ */
+export function decodeName(bytes: Buffer, start: number, end: number): string {
+  const size = end - start;
+  if (size === 0 || size > CACHED_NAME_SIZE_MAX) return bytes.toString('utf8', start, end);
+  const slot = (size + 7 * bytes[start]! + 3 * bytes[end - 1]!) % NAME_SLOT_COUNT;
+  const recent = recentNames[slot]!;
+  if (recent.length === size && hasAsciiAt(bytes, start, recent)) return recent;
+  const name = bytes.toString('utf8', start, end);
+  if (name.length === size) recentNames[slot] = name;
+  return name;
+}
+
+/** Whether the bytes at this position are this ASCII text. */
+export function hasAsciiAt(bytes: Buffer, at: number, text: string): boolean {
+  for (let i = 0; i < text.length; i++) if (bytes[at + i] !== text.charCodeAt(i)) return false;
+  return true;
+}
+
 export function readU16(buffer: Uint8Array, at: number): number {
   return (buffer[at]! << 8) | buffer[at + 1]!;
 }

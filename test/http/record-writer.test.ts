@@ -1,8 +1,8 @@
-// Answers over HTTP and `consume --format json` write records in two ways, which must give the same bytes.
+// The writer of HTTP responses and of `consume --format json` must give the same bytes as JSON.stringify.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ScannedRecord } from '../../src/http/chunk.ts';
-import { writeJsonRecord } from '../../src/http/logs/record-writer.ts';
+import { writeScannedRecord } from '../../src/http/logs/record-writer.ts';
 import { formatJsonRecord } from '../../src/http/record-json.ts';
 import { Writer } from '../../src/wire/bytes.ts';
 import { encodeRecord, type RecordBytes } from '../../src/wire/record.ts';
@@ -26,7 +26,7 @@ function assertSame(given: RecordBytes, offset = 0): void {
   const expected = Buffer.from(formatJsonRecord({ offset, appendTime, clientTime, ...parts }));
   // So small that it grows in the middle of strings.
   const written = new Writer(1);
-  writeJsonRecord(written, record);
+  writeScannedRecord(written, record);
   assert.is(written.view().toString('latin1'), expected.toString('latin1'));
 }
 

@@ -141,7 +141,7 @@ const CONSTANTS = [
   ['Cluster secret', 'access/secret.ts', 'SECRET_SIZE_MIN'],
   ['Wait for a file', 'files/input-file.ts', 'PIPE_WAIT_MS'],
   ['Line of input', WIRE, 'BATCH_SIZE_MAX'],
-  ['Nesting of JSON', 'text/json.ts', 'JSON_DEPTH_MAX'],
+  ['Nesting of JSON', 'text/json-scanner.ts', 'JSON_DEPTH_MAX'],
   ['Bytes that one `fetch`', 'client/fetch.ts', 'UNPACKED_SIZE_MAX'],
   ['Labels of a group', 'wire/groups/group-settings.ts', 'LABELS_SIZE_MAX'],
   ['Rate of a group', 'wire/groups/group-setting-table.ts', 'RATE_LIMIT_MAX'],

@@ -58,7 +58,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   ],
   'page/': ['page/', 'text/units.ts', 'wire/statistics.ts', 'wire/groups/task-format.ts', 'wire/groups/task-steps.ts', ...PAGE_TYPES],
   'files/': ['files/', 'text/'],
-  'text/': ['text/'],
+  'text/': ['text/', 'wire/bytes.ts'],
 };
 
 /** The composition root and the commands may import anything below them. */

@@ -2,6 +2,7 @@
 //
 // Invariant: every id names the log_uid and the offset at which to continue. A client that reconnects therefore
 // gets each record once, or 410 if the log was trimmed past that offset or replaced.
+import { writeAscii } from '../../text/write.ts';
 import type { FetchKeyResponse } from '../../wire/keys.ts';
 import { U64_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
@@ -13,7 +14,7 @@ import { isOpen } from '../readers/event-wait.ts';
 import { formatOffset, formatUid } from '../streams/stream-offset.ts';
 import { respondWithEvents, sendNextPage } from './event-response.ts';
 import { KeyReader, type KeyTarget, type ReadQuery, stateFor, visitPage, writerFor } from './key-reader.ts';
-import { writeAscii, writeJsonRecord } from './record-writer.ts';
+import { writeScannedRecord } from './record-writer.ts';
 
 /** A quiet response gets a new id this often. That keeps proxies from closing it, and the id inside the log. */
 const HEARTBEAT_MS = 10_000;
@@ -83,7 +84,7 @@ class KeyEvents {
     const body = writerFor(page);
     visitPage(page, (record, index) => {
       writeAscii(body, 'data:');
-      writeJsonRecord(body, record);
+      writeScannedRecord(body, record);
       writeAscii(body, `\nid:${formatOffset(logUid, records[index + 1]?.offset ?? nextOffset)}\n\n`);
     });
     const isFirstAtEnd = !this.#hasCaughtUp && nextOffset >= committedEnd;

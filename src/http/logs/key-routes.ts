@@ -1,5 +1,6 @@
 // Reads by key and conditional appends on /v1/logs/NAME/records. record-routes.ts has parsed the query.
 import { isUtf8 } from 'node:buffer';
+import { writeAscii } from '../../text/write.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import type * as wire from '../../wire/keys.ts';
 import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
@@ -25,7 +26,7 @@ import {
   writerFor,
 } from './key-reader.ts';
 import type { APPEND_QUERY } from './record-routes.ts';
-import { writeAscii, writeJsonRecord } from './record-writer.ts';
+import { writeScannedRecord } from './record-writer.ts';
 
 type AppendQuery = Values<typeof APPEND_QUERY>;
 
@@ -59,7 +60,7 @@ function answerPage(call: Call, state: LogState, page: wire.FetchKeyResponse): v
   writeAscii(body, '{"records":[');
   visitPage(page, (record, index) => {
     if (index > 0) writeAscii(body, ',');
-    writeJsonRecord(body, record);
+    writeScannedRecord(body, record);
   });
   const { nextOffset, logStart, committedEnd } = page;
   const upToDate = nextOffset === committedEnd;

@@ -2,6 +2,7 @@
 //
 // Invariant: a request reads a bounded part of the log. The client continues from `nextOffset`.
 import { randomUUID } from 'node:crypto';
+import { writeAscii } from '../../text/write.ts';
 import type { ReadResult, ReadStart } from '../../wire/session/logs.ts';
 import { JSON_TYPE } from '../answer.ts';
 import type { Call } from '../call.ts';
@@ -12,7 +13,7 @@ import { HttpError } from '../http-error.ts';
 import { formatUid } from '../streams/stream-offset.ts';
 import { rangeError } from '../streams/stream-read.ts';
 import { readStartOf } from './record-routes.ts';
-import { writeAscii, writeJsonRecord } from './record-writer.ts';
+import { writeScannedRecord } from './record-writer.ts';
 
 const LIMIT_DEFAULT = 1000;
 const PARAMETERS = ['scan', 'key', 'keyBase64', 'from', 'prevTerm', 'limit', 'logUid'];
@@ -84,7 +85,7 @@ class MatchEncoder implements Encoder {
     this.termBeforeOmitted = record.term;
     if (!isMatch) return;
     if (body.length > 0) writeAscii(body, ',');
-    writeJsonRecord(body, record);
+    writeScannedRecord(body, record);
   };
 
   readonly finish: Encoder['finish'] = (body) => body.view();

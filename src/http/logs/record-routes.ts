@@ -2,6 +2,7 @@
 import { readJson } from '../../text/json.ts';
 import type { JsonValue } from '../../text/json.ts';
 import { parseQueryTime } from '../../text/units.ts';
+import { writeAscii } from '../../text/write.ts';
 import { ErrorCode, hasCode, ignoreError, ProtocolError, tryOr } from '../../wire/errors.ts';
 import { digestOf } from '../../wire/idempotency.ts';
 import { NONE, U16_MAX, U64_MAX } from '../../wire/limits.ts';
@@ -31,7 +32,7 @@ import { rangeError } from '../streams/stream-read.ts';
 import { refusalOf } from '../streams/stream-write.ts';
 import { appendOnce, keyHeaders, untracedIdempotencyOf } from './idempotency.ts';
 import { CONDITION_QUERY, KEY_MODE_QUERY, KEY_READ_QUERY } from './key-fields.ts';
-import { writeAscii, writeJsonRecord } from './record-writer.ts';
+import { writeScannedRecord } from './record-writer.ts';
 import { secondsField, TIME_PATTERN } from '../time-fields.ts';
 
 const RECORDS_START = Buffer.from('{"records":[');
@@ -150,7 +151,7 @@ function jsonEncoder(logUid: Buffer, countMax: number): Encoder {
     countMax,
     add(body, record) {
       if (body.length > 0) writeAscii(body, ',');
-      writeJsonRecord(body, record);
+      writeScannedRecord(body, record);
     },
     finish: (body) => body.view(),
   };
