@@ -26,5 +26,6 @@ export function parseJsonRecord(bytes: Buffer, line: number): RecordInput | null
 
 /** DOS tools end a file with Ctrl-Z. */
 export function isBlank(bytes: Buffer): boolean {
+  if (bytes[0]! > 0x20 && bytes[0]! < 0x7f) return false;
   return bytes.length <= 1024 && ['', '\x1a'].includes(bytes.toString('utf8').trim());
 }

@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { serverAddress } from '../../src/client/connection/server-address.ts';
+import { formatLines } from '../../src/cli/consume/lines.ts';
 import { compileTemplate } from '../../src/cli/consume/template.ts';
 import { type Client, connect } from '../../src/client/client.ts';
 import { run, serve } from '../support/in-process.ts';
@@ -79,7 +80,7 @@ test('a template has fields, encodings and escapes, and leaves other braces alon
     '{headers} {header.b} [{header.none}] \\{key}': 'a=1,b={key} {key} [] {key}',
   };
   for (const [template, line] of Object.entries(lines))
-    assert.is(`${compileTemplate(template)(record)}`, line);
+    assert.is(`${formatLines([record], compileTemplate(template))}`, `${line}\n`);
   assert.throws(() => compileTemplate('{ofset}'), /did you mean offset/);
   assert.throws(() => compileTemplate('%k %v'), /no placeholder; there are {offset}/);
   assert.throws(() => compileTemplate('{value:rot13}'), /expected hex, base64 or json/);

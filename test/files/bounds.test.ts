@@ -6,7 +6,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TOKENS_MAX } from '../../src/access/tokens.ts';
 import { connect } from '../../src/client/client.ts';
-import { jsonLine } from '../../src/cli/consume/large-json.ts';
+import { formatLines } from '../../src/cli/consume/lines.ts';
+import { writeJsonRecord } from '../../src/http/logs/record-writer.ts';
 import { formatJsonRecord } from '../../src/cli/record-json.ts';
 import { FilePolicy } from '../../src/serve/permissions/policy.ts';
 import { POLICY_LINES_MAX, parseRules } from '../../src/serve/permissions/rules.ts';
@@ -119,7 +120,7 @@ test('a large record has the same JSON as a small one', () => {
   const headers = Array.from({ length: 4 }, (_, i) => [`"${i}`, Buffer.alloc(60_000, 126 + i)]);
   for (const value of [null, Buffer.from(`a${'€\n'.repeat(200_000)}`), Buffer.alloc(500_000, 0xff)]) {
     for (const large of [record, { ...record, headers }].map((one) => ({ headers: [], ...one, value }))) {
-      assert.ok(String(jsonLine(large)) === formatJsonRecord(large));
+      assert.ok(String(formatLines([large], writeJsonRecord)) === `${formatJsonRecord(large)}\n`);
     }
   }
 });

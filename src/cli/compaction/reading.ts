@@ -1,9 +1,8 @@
 // What `sidelog consume` tells the reader of a compacted log.
-import { type Client, ErrorCode, type LogRecord, type ReadFrom, SidelogError } from '../../client/client.ts';
+import { type Client, ErrorCode, type ReadFrom, SidelogError } from '../../client/client.ts';
 import { CliError, Exit } from '../command.ts';
+import type { Format } from '../consume/lines.ts';
 import { isCompacted } from './describe.ts';
-
-type Format = (record: LogRecord) => Buffer | string;
 
 interface Read {
   readonly log: string;
@@ -14,13 +13,13 @@ interface Read {
 /** For a format that cannot mark a copy. The returned format warns on stderr at the first copy. */
 export function warningOfCopies(format: Format): Format {
   let hasWarned = false;
-  return (record) => {
+  return (w, record) => {
     if (record.copy === true && !hasWarned) {
       hasWarned = true;
       const problem = `record ${record.offset} is a copy that compaction made, and others may follow`;
       process.stderr.write(`sidelog: warning: ${problem}; --json or {copy} in --template marks them\n`);
     }
-    return format(record);
+    format(w, record);
   };
 }
 

@@ -2,6 +2,8 @@
 // end that the log had at the start, unless it follows. --position continues where the last reader ended.
 import type { Client, LogRecord, ReadFrom, Subscription } from '../../client/client.ts';
 import { partitionsOf, watchPartitions } from '../../client/partitions.ts';
+import { writeJsonRecord } from '../../http/logs/record-writer.ts';
+import type { Writer } from '../../wire/bytes.ts';
 import { describeHead } from '../../wire/partitions.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
@@ -13,7 +15,7 @@ import {
 import { consumeInto } from './exec.ts';
 import { checkKeyOptions, consumeKey, scanTopic } from './key.ts';
 import type { Interrupt } from '../interrupt.ts';
-import { jsonLine } from './large-json.ts';
+import { type Format, Output } from './lines.ts';
 import { A_MOMENT, type Moment, parseMoment, resolveMoments } from './moment.ts';
 import { checkName, parseWhere } from '../operands.ts';
 import { refuseLossyPipe } from './pipe.ts';
@@ -21,17 +23,13 @@ import { ReaderPosition } from './reader-position.ts';
 import { Readers } from './readers.ts';
 import { isReversed, Shortfall } from './shortfall.ts';
 import { findStart } from './start.ts';
-import { isStdoutGone, outputTaken, writeStdout } from '../output/stdout.ts';
+import { isStdoutGone, outputTaken } from '../output/stdout.ts';
 import { compileTemplate, forTerminal, ownHeaders, TEMPLATE_HELP } from './template.ts';
 import { explainOffset, resolveUntil, timeAdvice, type Until } from './unix-times.ts';
 import { Progress } from '../output/terminal.ts';
 
-/** Output is gathered into writes of about this size, in bytes. */
-const WRITE_SIZE = 64 * 1024;
 /** All subscriptions together read this many bytes ahead. */
 const CREDIT_SIZE = 4 * 1024 * 1024;
-const NEWLINE = Buffer.from('\n');
-const NO_VALUE = Buffer.alloc(0);
 const FORMATS = ['value', 'json'] as const;
 const FORMAT_OPTIONS = ['format', 'template', 'json'];
 
@@ -119,7 +117,7 @@ export interface ConsumePlan {
   readonly untilMs: number;
   readonly count: number;
   readonly follow: boolean;
-  readonly format: (record: LogRecord) => Buffer | string;
+  readonly format: Format;
 }
 
 /** Before the server was asked for its time and the end of the log. */
@@ -168,21 +166,23 @@ function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['form
   const template = isTemplate ? values['format'] : values['template'];
   if (typeof template === 'string') {
     const line = compileTemplate(template);
-    const format: ConsumePlan['format'] = isForPerson ? (record) => forTerminal(line(record)) : line;
+    const format = isForPerson ? forTerminal(line) : line;
     return /\{copy[:}]/.test(template) ? format : unmarked(format);
   }
   if (values['json'] === true || choiceOption(values, 'format', FORMATS, 'value') === 'json') {
-    return isForPerson ? (record) => forTerminal(ownJsonLine(record)) : ownJsonLine;
+    return isForPerson ? forTerminal(writeOwnJson) : writeOwnJson;
   }
-  if (isForPerson) return unmarked((record) => forTerminal(record.value ?? ''));
-  const bare: ConsumePlan['format'] = (record) => record.value ?? NO_VALUE;
-  return unmarked(bare);
+  return unmarked(isForPerson ? forTerminal(writeValue) : writeValue);
+}
+
+function writeValue(w: Writer, { value }: LogRecord): void {
+  if (value !== null) w.raw(value);
 }
 
 /** Omits the server's header, which `produce --input json` would store as a header of the user. */
-function ownJsonLine(record: LogRecord): Buffer | string {
+function writeOwnJson(w: Writer, record: LogRecord): void {
   const headers = ownHeaders(record);
-  return jsonLine(headers === record.headers ? record : { ...record, headers });
+  writeJsonRecord(w, headers === record.headers ? record : { ...record, headers });
 }
 
 /** `withTableStart` resolves `table` once there is a connection. */
@@ -236,7 +236,7 @@ function offsetOf(from: ReadFrom): number | undefined {
 }
 
 function forPartition(asked: AskedPlan, log: string, partition: number): AskedPlan {
-  return { ...asked, log, format: (record) => asked.format(Object.assign(record, { partition })) };
+  return { ...asked, log, format: (w, record) => asked.format(w, Object.assign(record, { partition })) };
 }
 
 /** Reads the records of --key from a log, or with --scan from all partitions of a topic. */
@@ -328,13 +328,15 @@ async function finish(position: ReaderPosition, interrupt: Interrupt): Promise<v
 async function print(subscription: Subscription, plan: ConsumePlan, end: number, readers: Readers, output: Output): Promise<void> {
   const progress = new Progress(process.stdout.isTTY !== true && readers.width === 1);
   try {
-    for await (const records of subscription.chunks()) {
-      for (const record of records) {
-        if (readers.isStopped || record.offset >= end || record.appendTime >= plan.untilMs) return;
-        const slow = output.add(record);
-        readers.count(1);
-        if (slow !== null) await slow;
-        if (record.offset + 1 >= end) return;
+    for await (const first of subscription.chunks()) {
+      for (let records: LogRecord[] | null = first; records !== null; records = subscription.takeReadyChunk()) {
+        for (const record of records) {
+          if (readers.isStopped || record.offset >= end || record.appendTime >= plan.untilMs) return;
+          const slow = output.add(record);
+          readers.count(1);
+          if (slow !== null) await slow;
+          if (record.offset + 1 >= end) return;
+        }
       }
       const slow = subscription.bufferedRecords === 0 ? output.flush() : null;
       if (slow !== null) await slow;
@@ -342,46 +344,5 @@ async function print(subscription: Subscription, plan: ConsumePlan, end: number,
     }
   } finally {
     progress.end();
-  }
-}
-
-/** Gathers formatted records into writes. */
-class Output {
-  records = 0;
-  bytes = 0;
-  readonly #format: (record: LogRecord) => Buffer | string;
-  readonly #taken: (nextOffset: number, lastTerm: number) => void;
-  #pieces: Buffer[] = [];
-  #size = 0;
-  #nextOffset = 0;
-  #lastTerm = 0;
-
-  /** `taken` is called when stdout has every record before `nextOffset`. */
-  constructor(format: (record: LogRecord) => Buffer | string, taken: (nextOffset: number, lastTerm: number) => void) {
-    this.#format = format;
-    this.#taken = taken;
-  }
-
-  /** Returns a promise when stdout is slow: wait for it before the next record. */
-  add(record: LogRecord): Promise<void> | null {
-    const text = this.#format(record);
-    const piece = typeof text === 'string' ? Buffer.from(text) : text;
-    this.#pieces.push(piece, NEWLINE);
-    this.#size += piece.length + 1;
-    this.records++;
-    this.#nextOffset = record.offset + 1;
-    this.#lastTerm = record.term;
-    return this.#size >= WRITE_SIZE ? this.flush() : null;
-  }
-
-  flush(): Promise<void> | null {
-    if (this.#size === 0) return null;
-    const bytes = Buffer.concat(this.#pieces, this.#size);
-    this.bytes += this.#size;
-    this.#pieces = [];
-    this.#size = 0;
-    const nextOffset = this.#nextOffset;
-    const lastTerm = this.#lastTerm;
-    return writeStdout(bytes, () => this.#taken(nextOffset, lastTerm));
   }
 }

@@ -5,6 +5,7 @@ import { spawn } from 'node:child_process';
 import type { Client, LogRecord } from '../../client/client.ts';
 import { CliError } from '../command.ts';
 import type { ConsumePlan } from './consume.ts';
+import { formatLines } from './lines.ts';
 import type { ReaderPosition } from './reader-position.ts';
 import type { Readers } from './readers.ts';
 import { findStart } from './start.ts';
@@ -90,7 +91,7 @@ async function deliver(
     child.stdin.on('error', () => resolve(false));
     child.stdin.once('close', () => resolve(child.stdin.writableFinished));
   });
-  child.stdin.end(inputOf(portion, format));
+  child.stdin.end(formatLines(portion, format));
   const failure = (await ended) ?? ((await isTaken) ? null : 'did not read all of its input');
   readers.onStop.delete(terminate);
   // A command that was told to stop may exit with 0 before it has done its work.
@@ -114,17 +115,4 @@ function ambiguityError({ offset, value }: LogRecord, log: string): CliError {
       : 'contains a newline, so the command of --exec would get it as several lines';
   const advice = 'add --json to pass records unchanged, or --format value to pass such lines';
   return new CliError(`record ${offset} of log "${log}" ${problem}; ${advice}`);
-}
-
-function inputOf(records: readonly LogRecord[], format: ConsumePlan['format']): Buffer {
-  const lines = records.map(format);
-  let size = 0;
-  for (const line of lines) size += Buffer.byteLength(line) + 1;
-  const input = Buffer.allocUnsafe(size);
-  let at = 0;
-  for (const line of lines) {
-    at += typeof line === 'string' ? input.write(line, at) : line.copy(input, at);
-    at += NEWLINE.copy(input, at);
-  }
-  return input;
 }

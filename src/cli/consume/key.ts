@@ -2,11 +2,11 @@
 import { type Client, ErrorCode, type LogRecord, SidelogError } from '../../client/client.ts';
 import { CliError, Exit, type ExitCode, type OptionValues } from '../command.ts';
 import type { AskedPlan } from './consume.ts';
+import { formatLines } from './lines.ts';
 import { scanPages } from './scan.ts';
 import { isStdoutGone, whenStdoutGone, writeStdout } from '../output/stdout.ts';
 
 const PAGE_RECORDS = 1_000;
-const NEWLINE = Buffer.from('\n');
 
 /** Throws CliError if the other options do not suit a read by key. */
 export function checkKeyOptions(values: OptionValues, { from, follow }: AskedPlan): void {
@@ -126,5 +126,5 @@ function explainTrimmed({ log, last }: Pick<AskedPlan, 'log' | 'last'>, error: u
 
 async function print(records: readonly LogRecord[], { format }: AskedPlan): Promise<void> {
   if (records.length === 0) return;
-  await writeStdout(Buffer.concat(records.flatMap((record) => [Buffer.from(format(record)), NEWLINE])));
+  await writeStdout(formatLines(records, format));
 }

@@ -1,7 +1,8 @@
 // Formats records for `consume`: applies a template and hides the server's internal header.
 import type { LogRecord } from '../../client/client.ts';
 import { printable } from '../../text/printable.ts';
-import { Reader } from '../../wire/bytes.ts';
+import { writeAscii, writeDecimal, writeUtf8 } from '../../text/write.ts';
+import { Reader, type Writer } from '../../wire/bytes.ts';
 import { FieldError, tryOr } from '../../wire/errors.ts';
 import { streamNote } from '../../wire/streams/stream.ts';
 import { NOTE_HEADER } from '../../http/new-batch.ts';
@@ -10,25 +11,31 @@ import { didYouMean } from '../../text/nearest.ts';
 
 /** Only a record of a whole topic has `partition`. */
 export type TopicRecord = LogRecord & { partition?: number };
-type Field = (record: TopicRecord) => Buffer;
+type Field = (w: Writer, record: TopicRecord) => void;
 
-const EMPTY = Buffer.alloc(0);
-const textField = (of: (record: TopicRecord) => string | number): Field => {
-  return (record) => Buffer.from(String(of(record)));
+const bytesField = (of: (record: TopicRecord) => Buffer | null | undefined): Field => {
+  return (w, record) => w.raw(of(record) ?? EMPTY);
+};
+const asciiField = (of: (record: TopicRecord) => string | number | boolean): Field => {
+  return (w, record) => writeAscii(w, String(of(record)));
 };
 
-const FIELDS: ReadonlyMap<string, Field> = new Map([
-  ['offset', textField(({ offset }) => offset)],
-  ['time', textField(({ appendTime }) => new Date(appendTime).toISOString())],
-  ['appendTime', textField(({ appendTime }) => appendTime)],
-  ['clientTime', textField(({ clientTime }) => clientTime || '')],
-  ['key', ({ key }) => key ?? EMPTY],
-  ['value', ({ value }) => value ?? EMPTY],
-  ['size', textField(({ value }) => value?.length ?? 0)],
-  ['headers', allHeaders],
-  ['partition', textField(({ partition }) => partition ?? '')],
-  ['copy', textField(({ copy }) => String(copy === true))],
-  ['tombstone', textField(({ key, value }) => String(key !== null && value === null))],
+const EMPTY = Buffer.alloc(0);
+/** Formatting a date is slow, and consecutive records often have the same time. */
+const lastTime = { ms: -1, text: EMPTY };
+
+const FIELDS: ReadonlyMap<string, Field> = new Map<string, Field>([
+  ['offset', (w, { offset }) => writeDecimal(w, offset)],
+  ['time', bytesField(({ appendTime }) => isoTime(appendTime))],
+  ['appendTime', (w, { appendTime }) => writeDecimal(w, appendTime)],
+  ['clientTime', asciiField(({ clientTime }) => clientTime || '')],
+  ['key', bytesField(({ key }) => key)],
+  ['value', bytesField(({ value }) => value)],
+  ['size', (w, { value }) => writeDecimal(w, value?.length ?? 0)],
+  ['headers', writeHeaders],
+  ['partition', asciiField(({ partition }) => partition ?? '')],
+  ['copy', asciiField(({ copy }) => copy === true)],
+  ['tombstone', asciiField(({ key, value }) => key !== null && value === null)],
 ]);
 
 const ENCODINGS: ReadonlyMap<string, (bytes: Buffer) => string> = new Map([
@@ -56,13 +63,15 @@ export function compileTemplate(template: string): Field {
   const isPlaceholder = (token: string): boolean => token.startsWith('{') && TOKEN.exec(token)?.[0] === token;
   if (!tokens.some(isPlaceholder)) throw refusal(`it has no placeholder; there are ${NAMES}`);
   const parts = tokens.map((token) => (isPlaceholder(token) ? fieldOf(token.slice(1, -1)) : literal(token)));
-  return (record) => Buffer.concat(parts.map((part) => part(record)));
+  return (w, record) => {
+    for (const part of parts) part(w, record);
+  };
 }
 
 function literal(token: string): Field {
   const isEscape = /^\\[ntr0\\{}]$/.test(token);
   const bytes = Buffer.from(isEscape ? (ESCAPES[token[1]!] ?? token[1]!) : token);
-  return () => bytes;
+  return bytes.length === 1 ? (w) => w.u8(bytes[0]!) : (w) => w.raw(bytes);
 }
 
 function fieldOf(placeholder: string): Field {
@@ -75,7 +84,22 @@ function fieldOf(placeholder: string): Field {
   if (encoding === undefined) return field;
   const encode = ENCODINGS.get(encoding);
   if (encode === undefined) throw refusal(`"${encoding}" is not an encoding; expected hex, base64 or json`);
-  return (record) => Buffer.from(encode(field(record)));
+  return encoded(field, encode);
+}
+
+function encoded(field: Field, encode: (bytes: Buffer) => string): Field {
+  return (w, record) => {
+    const start = w.length;
+    field(w, record);
+    const text = encode(w.buffer.subarray(start, w.length));
+    w.length = start;
+    writeUtf8(w, text);
+  };
+}
+
+function isoTime(ms: number): Buffer {
+  if (ms !== lastTime.ms) Object.assign(lastTime, { ms, text: Buffer.from(new Date(ms).toISOString()) });
+  return lastTime.text;
 }
 
 function refusal(reason: string): CliError {
@@ -83,21 +107,19 @@ function refusal(reason: string): CliError {
 }
 
 function oneHeader(wanted: string): Field {
-  return (record) => ownHeaders(record).find(([name]) => name === wanted)?.[1] ?? EMPTY;
+  return bytesField((record) => ownHeaders(record).find(([name]) => name === wanted)?.[1]);
 }
 
-function allHeaders(record: LogRecord): Buffer {
-  const pairs = ownHeaders(record).map(([name, value], i) => [
-    Buffer.from(`${i > 0 ? ',' : ''}${name}=`),
-    value,
-  ]);
-  return Buffer.concat(pairs.flat());
+function writeHeaders(w: Writer, record: LogRecord): void {
+  for (const [i, [name, value]] of ownHeaders(record).entries()) {
+    writeUtf8(w, `${i > 0 ? ',' : ''}${name}=`);
+    w.raw(value);
+  }
 }
 
 /** Returns the producer's headers, without the metadata header that the server adds to an HTTP append. */
 export function ownHeaders({ headers }: LogRecord): LogRecord['headers'] {
-  const [name, value] = headers[0] ?? [];
-  return name === NOTE_HEADER && isNote(value!) ? headers.slice(1) : headers;
+  return headers[0]?.[0] === NOTE_HEADER && isNote(headers[0][1]) ? headers.slice(1) : headers;
 }
 
 /**
@@ -113,6 +135,6 @@ function isNote(bytes: Buffer): boolean {
  * Makes the characters in a record's line that a terminal would interpret visible. Tabs and line endings are
  * kept.
  */
-export function forTerminal(line: Buffer | string): string {
-  return line.toString().replace(/[^\t\n\r]+|\r(?!\n|$)/g, printable);
+export function forTerminal(format: Field): Field {
+  return encoded(format, (line) => line.toString().replace(/[^\t\n\r]+|\r(?!\n|$)/g, printable));
 }

@@ -2,7 +2,7 @@
 import { excerpt } from '../../../text/lines.ts';
 import { didYouMean } from '../../../text/nearest.ts';
 import { tryOr } from '../../../wire/errors.ts';
-import { CsvRow } from './csv-row.ts';
+import { CsvRow, textOfField } from './csv-row.ts';
 
 export const SEPARATORS = ',;\t|';
 /** Longer names are not compared for a suggestion, because that takes quadratic time. */
@@ -10,7 +10,7 @@ const SUGGESTED_LENGTH_MAX = 100;
 
 export interface CsvHeader {
   readonly separator: string;
-  /** The names of the columns, as Latin-1. */
+  /** The names of the columns, like the fields of a CsvRow. */
   readonly columns: readonly string[];
   readonly keyColumn: number;
 }
@@ -21,7 +21,7 @@ export function parseHeader(text: string, keyName: string): CsvHeader {
   const candidates = [...SEPARATORS]
     .map((separator): CsvHeader => {
       const columns = columnsOf(text, separator);
-      return { separator, columns, keyColumn: indexOfColumn(columns, wanted) };
+      return { separator, columns, keyColumn: indexOfColumn(columns.map(textOfField), wanted) };
     })
     .sort((a, b) => b.columns.length - a.columns.length);
   const header = candidates.find(({ keyColumn }) => keyColumn >= 0);
@@ -46,7 +46,7 @@ function columnsOf(text: string, separator: string): string[] {
 }
 
 function missingColumn(keyName: string, columns: readonly string[]): RangeError {
-  const names = columns.map((column) => Buffer.from(column, 'latin1').toString());
+  const names = columns.map((column) => Buffer.from(textOfField(column), 'latin1').toString());
   const problem = `the CSV header has no column "${excerpt(keyName)}", only: ${excerpt(names.join(', '))}`;
   const short = names.filter((name) => name.length <= SUGGESTED_LENGTH_MAX);
   const rule = '; the first line must name the columns, or be a JSON object';

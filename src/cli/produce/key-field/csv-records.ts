@@ -6,7 +6,7 @@ import { exactSize } from '../../../text/units.ts';
 import { CliError } from '../../command.ts';
 import { LINE_SIZE_MAX } from '../input-lines.ts';
 import { type CsvHeader, parseHeader, SEPARATORS } from './csv-header.ts';
-import { CsvRow } from './csv-row.ts';
+import { CsvRow, textOfField } from './csv-row.ts';
 
 /** Excel names its separator in a line such as `sep=;`. */
 const SEPARATOR_LINE = /^"?sep=.?"?[,;\s]*$/i;
@@ -46,7 +46,7 @@ export class CsvRecords {
         throw new RangeError(`${UNCLOSED} within ${exactSize(LINE_SIZE_MAX)}`);
       if (!open.row.add(text)) return null;
       this.#open = null;
-      return this.#recordOf(open);
+      return this.#recordOf(open, number === open.firstLine ? line : Buffer.from(open.text, 'latin1'));
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       throw new CliError(`line ${open.firstLine}: ${error.message}`);
@@ -59,7 +59,7 @@ export class CsvRecords {
       throw new CliError(`line ${this.#open.firstLine}: ${UNCLOSED}; add the missing "`);
   }
 
-  #recordOf({ row: { fields }, text }: OpenRow): RecordInput | null {
+  #recordOf({ row: { fields }, text }: OpenRow, value: Buffer): RecordInput | null {
     // Spreadsheets save empty rows and columns as bare separators.
     const count = fields.findLastIndex((field) => field !== '') + 1;
     if (count === 0) return null;
@@ -73,11 +73,11 @@ export class CsvRecords {
       const problem = `the row has ${count} fields, but the header has ${columns.length}`;
       throw new RangeError(`${problem}; a field that contains ${JSON.stringify(separator)} must be quoted`);
     }
-    return { key: this.#keyOf(fields[keyColumn] ?? ''), value: Buffer.from(text, 'latin1') };
+    return { key: this.#keyOf(fields[keyColumn] ?? ''), value };
   }
 
   #keyOf(field: string): Buffer {
-    const key = Buffer.from(field, 'latin1');
+    const key = Buffer.from(textOfField(field), 'latin1');
     if (key.length > 0 && isUtf8(key)) return key;
     const problem =
       key.length === 0 ? 'is empty; every row must have a key' : 'is not UTF-8; save the file as UTF-8';

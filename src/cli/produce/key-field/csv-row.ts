@@ -3,11 +3,15 @@
 
 /** Bounds the memory of a row. A spreadsheet has at most 16,384 columns. */
 const FIELDS_MAX = 65_536;
+const QUOTE = 0x22;
 
 type State = 'start' | 'unquoted' | 'quoted' | 'closed';
 
 export class CsvRow {
-  /** The finished fields, without their quotes. Unquoted fields are trimmed. */
+  /**
+   * The finished fields, without their enclosing quotes. Unquoted fields are trimmed. Each quote inside a field is
+   * doubled, because most fields are only counted; `textOfField` undoes that.
+   */
   readonly fields: string[] = [];
   readonly #separators: string;
   #state: State = 'start';
@@ -33,18 +37,15 @@ export class CsvRow {
 
   /** Returns the position after the characters that it has consumed. */
   #readQuoted(line: string, from: number): number {
-    const quoteAt = line.indexOf('"', from);
-    if (quoteAt < 0) {
-      this.#field += line.slice(from);
-      return line.length;
+    let end = from;
+    for (; end < line.length; end++) {
+      if (line.charCodeAt(end) !== QUOTE) continue;
+      if (end + 1 === line.length || line.charCodeAt(end + 1) !== QUOTE) break;
+      end++;
     }
-    this.#field += line.slice(from, quoteAt);
-    if (line[quoteAt + 1] !== '"') {
-      this.#state = 'closed';
-      return quoteAt + 1;
-    }
-    this.#field += '"';
-    return quoteAt + 2;
+    this.#field += line.slice(from, end);
+    if (end < line.length) this.#state = 'closed';
+    return end + 1;
   }
 
   /** Returns the position after the characters that it has consumed. */
@@ -72,7 +73,8 @@ export class CsvRow {
     while (end < line.length && !this.#separators.includes(line[end]!)) end++;
     let textEnd = end;
     while (isSpace(line[textEnd - 1]!)) textEnd--;
-    this.#field = line.slice(from, textEnd);
+    const text = line.slice(from, textEnd);
+    this.#field = text.includes('"') ? text.replaceAll('"', '""') : text;
     this.#state = 'unquoted';
     return end;
   }
@@ -84,6 +86,10 @@ export class CsvRow {
     this.#field = '';
     this.#state = 'start';
   }
+}
+
+export function textOfField(field: string): string {
+  return field.replaceAll('""', '"');
 }
 
 function isSpace(character: string): boolean {

@@ -1,6 +1,14 @@
 // Finds the key in a JSON object. The object is read in place, so a number keeps every digit.
 import { isUtf8 } from 'node:buffer';
-import { JsonError, type JsonValue, kindOf, membersOf, readJson, stringBytes } from '../../../text/json.ts';
+import {
+  JsonError,
+  type JsonValue,
+  isName,
+  kindOf,
+  partsOf,
+  readJson,
+  stringBytes,
+} from '../../../text/json.ts';
 import { excerpt } from '../../../text/lines.ts';
 import { CliError } from '../../command.ts';
 
@@ -39,29 +47,34 @@ function fieldAt(object: JsonValue, path: string): JsonValue | null {
 }
 
 function member(object: JsonValue, name: string): JsonValue | null {
-  const members = membersOf(object, MEMBERS_MAX);
-  if (members.length > MEMBERS_MAX) throw new RangeError(`an object must have at most ${MEMBERS_MAX} fields`);
-  const wanted = Buffer.from(name);
-  const found = members.filter(([memberName]) => stringBytes(memberName)?.equals(wanted));
-  if (found.length > 1) throw new RangeError(`the field "${excerpt(name)}" occurs more than once`);
-  return found[0]?.[1] ?? null;
+  const parts = partsOf(object, 2 * MEMBERS_MAX);
+  if (parts.length > 2 * MEMBERS_MAX)
+    throw new RangeError(`an object must have at most ${MEMBERS_MAX} fields`);
+  let found: JsonValue | null = null;
+  for (let i = 0; i < parts.length; i += 2) {
+    if (!isName(parts[i]!, name)) continue;
+    if (found !== null) throw new RangeError(`the field "${excerpt(name)}" occurs more than once`);
+    found = parts[i + 1]!;
+  }
+  return found;
 }
 
 function keyOf(field: JsonValue | null, name: string): Buffer {
-  const refusal = (problem: string): RangeError =>
-    new RangeError(
-      `the field "${excerpt(name)}" ${problem}; a key must be a number or a string that is not empty`,
-    );
-  if (field === null) throw refusal('is missing');
+  if (field === null) throw refusal(name, 'is missing');
   const kind = kindOf(field);
-  if (kind === 'object' || kind === 'array') throw refusal(`is an ${kind}`);
+  if (kind === 'object' || kind === 'array') throw refusal(name, `is an ${kind}`);
   if (kind !== 'string') {
     const text = field.bytes.toString('latin1', field.start, field.end);
-    if (/^[a-z]/.test(text)) throw refusal(`is ${text}`);
+    if (/^[a-z]/.test(text)) throw refusal(name, `is ${text}`);
     return Buffer.from(text);
   }
   const key = stringBytes(field);
-  if (key === null) throw refusal('has an unpaired surrogate');
-  if (key.length === 0) throw refusal('is empty');
+  if (key === null) throw refusal(name, 'has an unpaired surrogate');
+  if (key.length === 0) throw refusal(name, 'is empty');
   return key;
+}
+
+function refusal(name: string, problem: string): RangeError {
+  const rule = 'a key must be a number or a string that is not empty';
+  return new RangeError(`the field "${excerpt(name)}" ${problem}; ${rule}`);
 }
