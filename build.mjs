@@ -130,7 +130,6 @@ async function buildClientModule() {
     entryPoints: ['src/client/client.ts'],
     outfile: 'dist/client.mjs',
     format: 'esm',
-    keepNames: true,
   });
 }
 

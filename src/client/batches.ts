@@ -69,6 +69,15 @@ export class BatchSpan {
     return isTolerant ? unpacking.catch(emptyIfCorrupt) : unpacking;
   }
 
+  /** Like `records`, but returns null if the batch is compressed or has any fault. */
+  plainRecords(): LogRecord[] | null {
+    const buffer = this.#buffer, at = this.#at;
+    const end = at + batchSize(buffer, at);
+    const isPlain = attributes(buffer, at) === 0 && batchCount(buffer, at) <= BATCH_RECORDS_MAX;
+    if (!isPlain || checkBody(buffer, at, end) !== BatchFault.OK) return null;
+    return parseRecords(buffer, at, buffer, at + BATCH_HEADER_SIZE, end, this.#wanted);
+  }
+
   #parse(body: Buffer, start: number, end: number, isTolerant: boolean): LogRecord[] {
     const buffer = this.#buffer, at = this.#at, wanted = this.#wanted;
     const records = parseRecords(buffer, at, body, start, end, wanted);

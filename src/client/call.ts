@@ -119,7 +119,7 @@ export class LogPins {
   /** The application was given the records from `start` up to `end` of the log `uid`, which all have this term. */
   read(log: string, uid: Buffer | undefined, start: number, end: number, term: number): void {
     const pin = this.#pins.get(log);
-    if (pin !== undefined && uid?.equals(pin.uid) !== false) pin.lastRead = { start, end, term };
+    if (pin !== undefined && (uid === pin.uid || uid?.equals(pin.uid) !== false)) pin.lastRead = { start, end, term };
   }
 
   noteCanRollBack(log: string): void {

@@ -1,8 +1,8 @@
 // Reads by key and conditional appends (docs/protocol/keys.md).
-import { randomBytes } from 'node:crypto';
+import { randomInt } from 'node:crypto';
 import { ErrorCode, FieldError, hasCode, nullIf, ProtocolError } from '../wire/errors.ts';
 import * as wire from '../wire/keys.ts';
-import { RECORD_KEY_SIZE_MAX, TIMEOUT_MS_DEFAULT, U16_MAX, U64_MAX } from '../wire/limits.ts';
+import { RECORD_KEY_SIZE_MAX, TIMEOUT_MS_DEFAULT, U16_MAX } from '../wire/limits.ts';
 import { APPEND_IF, DESCRIBE_KEY_INDEX, FETCH_KEY, SET_KEY_INDEX } from '../wire/operations/keys.ts';
 import {
   ArgumentSizeError,
@@ -208,7 +208,8 @@ export function checkKey(field: string, given: unknown): Buffer {
 }
 
 function randomAppendId(): number {
-  return Number(randomBytes(8).readBigUInt64BE() % BigInt(U64_MAX)) + 1;
+  // Unlike randomBytes, randomInt uses a cache of random bytes, but it returns fewer than 48 bits.
+  return randomInt(2 ** 27) * 2 ** 26 + randomInt(2 ** 26) || 1;
 }
 
 export type KeyPage = Omit<wire.FetchKeyResponse, 'records'> & { readonly records: LogRecord[] };

@@ -99,6 +99,10 @@ export class Subscription implements AsyncIterable<LogRecord> {
     this.#claim();
     return {
       next: () => {
+        if (this.#waitingNexts === 0 && this.#chunkNext === this.#chunk.length) {
+          this.#chunk = this.takeReadyChunk() ?? [];
+          this.#chunkNext = 0;
+        }
         const isHere = this.#waitingNexts === 0 && this.#chunkNext < this.#chunk.length;
         if (isHere) return Promise.resolve({ done: false, value: this.#chunk[this.#chunkNext++]! });
         return forCaller(this.#inTurn(() => this.#nextRecord()), this.log);
@@ -114,7 +118,26 @@ export class Subscription implements AsyncIterable<LogRecord> {
       const chunk = await this.#nextChunk();
       return chunk === null ? { done: true, value: undefined } : { done: false, value: chunk };
     };
-    return { [Symbol.asyncIterator]: () => ({ next: () => forCaller(this.#inTurn(next), this.log), return: () => this.#leave() }) };
+    const nextChunk = (): Promise<IteratorResult<LogRecord[], undefined>> => {
+      const chunk = this.takeReadyChunk();
+      return chunk === null ? forCaller(this.#inTurn(next), this.log) : Promise.resolve({ done: false, value: chunk });
+    };
+    return { [Symbol.asyncIterator]: () => ({ next: nextChunk, return: () => this.#leave() }) };
+  }
+
+  /**
+   * Returns what `chunks()` would yield next, or null if that needs a wait. The iteration handles compressed and bad
+   * batches. A log of single records has a batch for each, and promises would cost more than decoding them.
+   * @internal
+   */
+  takeReadyChunk(): LogRecord[] | null {
+    const span = this.#waitingNexts === 0 && this.#ending !== 'closed' ? this.#state.peek() : null;
+    const records = span?.plainRecords() ?? null;
+    if (records === null || records.length === 0) return null;
+    this.#state.take();
+    this.#giveCredit();
+    this.#noteOpened(span!);
+    return records;
   }
 
   /** Ends the subscription and the iteration of it. */
@@ -168,11 +191,15 @@ export class Subscription implements AsyncIterable<LogRecord> {
       }
       this.#giveCredit();
       const records = await this.#open(span);
-      this.nextOffset = span.nextOffset;
-      this.lastTerm = span.term;
-      this.#pins.read(this.log, this.#uid, span.baseOffset, span.nextOffset, span.term);
+      this.#noteOpened(span);
       if (records.length > 0 || this.#options.isTolerant) return records;
     }
+  }
+
+  #noteOpened(span: BatchSpan): void {
+    this.nextOffset = span.nextOffset;
+    this.lastTerm = span.term;
+    this.#pins.read(this.log, this.#uid, span.baseOffset, span.nextOffset, span.term);
   }
 
   async #open(span: BatchSpan): Promise<LogRecord[]> {
@@ -385,6 +412,12 @@ export class SubscriptionState {
       this.receivedTerm = walk.lastTerm;
     }
     return walk.error;
+  }
+
+  /** The batch that `take` would return. */
+  peek(): BatchSpan | null {
+    const first = this.#queue[0];
+    return first === undefined ? null : first.spans[first.next]!;
   }
 
   /** The next batch for the application, or null when none waits. */

@@ -3,7 +3,7 @@
 // inside a record; the server checks lengths, flags and number (checkRecords in batch.ts).
 import { types } from 'node:util';
 import { assert } from './assert.ts';
-import { isUtf8Range, readU16, readU32, readU64, writeU32, writeU64 } from './bytes.ts';
+import { decodeName, isUtf8Range, readU16, readU32, readU64, writeU32, writeU64 } from './bytes.ts';
 import type { Writer } from './bytes.ts';
 import { RECORD_FIXED_SIZE, RECORD_KEY_SIZE_MAX, U16_MAX, U64_MAX } from './limits.ts';
 
@@ -11,6 +11,7 @@ export const RECORD_KEY = 1;
 export const RECORD_HEADERS = 2;
 export const RECORD_NULL_VALUE = 4;
 const RECORD_FLAGS_KNOWN = RECORD_KEY | RECORD_HEADERS | RECORD_NULL_VALUE;
+const NO_BYTES = /* @__PURE__ */ Buffer.alloc(0);
 
 /** A record whose parts are bytes of a length that fits: see recordBytes. */
 export interface RecordBytes {
@@ -26,7 +27,7 @@ export function recordSize(record: RecordBytes): number {
   if (record.key != null) size += 2 + record.key.length;
   if (record.headers !== undefined) {
     size += 2;
-    for (const [name, value] of record.headers) size += 4 + Buffer.byteLength(name, 'utf8') + value.length;
+    for (const header of record.headers) size += 4 + Buffer.byteLength(header[0], 'utf8') + header[1].length;
   }
   return size;
 }
@@ -55,7 +56,7 @@ export function encodeRecord(w: Writer, record: RecordBytes): void {
 
 function encodeHeaders(w: Writer, headers: readonly (readonly [string, Uint8Array])[]): void {
   w.u16(headers.length);
-  for (const [name, value] of headers) {
+  for (const { 0: name, 1: value } of headers) {
     w.str(name);
     w.u16(value.length);
     w.raw(value);
@@ -67,7 +68,7 @@ function encodeHeaders(w: Writer, headers: readonly (readonly [string, Uint8Arra
  * ranges of `buffer`. When it returned false, `corrupt` tells a broken body from its end.
  */
 export class RecordReader {
-  buffer: Buffer = Buffer.alloc(0);
+  buffer: Buffer = NO_BYTES;
   flags = 0;
   /** Unix ms as the producer said; 0 = unset. */
   clientTime = 0;
@@ -139,12 +140,12 @@ export class RecordReader {
 
   /** Names and views of the values, in order; names may repeat. */
   headers(): [string, Buffer][] {
-    const list: [string, Buffer][] = [];
+    const list = new Array<[string, Buffer]>(this.headersCount);
     let at = this.headersStart;
     for (let i = 0; i < this.headersCount; i++) {
       const nameEnd = at + 2 + readU16(this.buffer, at);
       const valueEnd = nameEnd + 2 + readU16(this.buffer, nameEnd);
-      list.push([this.buffer.toString('utf8', at + 2, nameEnd), this.buffer.subarray(nameEnd + 2, valueEnd)]);
+      list[i] = [decodeName(this.buffer, at + 2, nameEnd), this.buffer.subarray(nameEnd + 2, valueEnd)];
       at = valueEnd;
     }
     return list;
@@ -262,14 +263,26 @@ function keyBytes(key: unknown): Uint8Array {
 function headerBytes(headers: unknown): [string, Uint8Array][] {
   if (!Array.isArray(headers)) throw refused('headers', headers, 'a list of [name, value]');
   if (headers.length > U16_MAX) throw new ArgumentSizeError(`headers: ${headers.length} are too many; at most 65,535`);
-  return Array.from(headers, (header: unknown, i) => {
-    if (!Array.isArray(header) || header.length !== 2) throw refused(`headers[${i}]`, header, '[name, value]');
-    const name = checkText(`headers[${i}][0]`, header[0]);
-    const value = bytesOf(`headers[${i}][1]`, header[1]);
-    const size = Math.max(Buffer.byteLength(name), value.length);
-    if (size > U16_MAX) throw tooLong(`headers[${i}]`, size);
-    return [name, value];
-  });
+  const list = new Array<[string, Uint8Array]>(headers.length);
+  for (let i = 0; i < list.length; i++) {
+    const header: unknown = headers[i];
+    const labels = FIRST_HEADER_LABELS[i] ?? labelsOfHeader(i);
+    if (!Array.isArray(header) || header.length !== 2) throw refused(labels.pair, header, '[name, value]');
+    const name = checkText(labels.name, header[0]);
+    const value = bytesOf(labels.value, header[1]);
+    // A UTF-16 code unit takes at most 3 bytes.
+    const size = Math.max(name.length * 3 > U16_MAX ? Buffer.byteLength(name) : 0, value.length);
+    if (size > U16_MAX) throw tooLong(labels.pair, size);
+    list[i] = [name, value];
+  }
+  return list;
+}
+
+/** Building these names for error messages would cost more than checking the header. */
+const FIRST_HEADER_LABELS = /* @__PURE__ */ Array.from({ length: 16 }, (_, i) => labelsOfHeader(i));
+
+function labelsOfHeader(i: number): { pair: string; name: string; value: string } {
+  return { pair: `headers[${i}]`, name: `headers[${i}][0]`, value: `headers[${i}][1]` };
 }
 
 function tooLong(field: string, size: number): RangeError {

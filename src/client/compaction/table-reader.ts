@@ -46,6 +46,7 @@ export class TableReader implements AsyncIterable<TableEvent> {
 
   [Symbol.asyncIterator](): AsyncIterator<TableEvent, undefined> {
     this.#claim();
+    this.#source.joinsBatches = true;
     return { next: () => this.#next(), return: () => this.#leave() };
   }
 

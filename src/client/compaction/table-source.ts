@@ -1,4 +1,4 @@
-// Produces the events of a table reader, one batch at a time, from a series of subscriptions.
+// Produces the events of a table reader, one or more batches at a time, from a series of subscriptions.
 //
 // Invariant: the records after a reset begin at the start of a TableRange, and have no gap.
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -17,6 +17,8 @@ import { findTableRange, type TableRange } from './table-range.ts';
 
 const PAUSE_MS_MIN = 25;
 const PAUSE_MS_MAX = 1_000;
+/** Small batches are joined into an event of about this many records. */
+const CHUNK_RECORDS = 256;
 /** After these errors of a subscription, the app's state may not match the log that has the name now. */
 const NEEDS_RESET: ReadonlySet<number> = new Set([
   ErrorCode.OFFSET_OUT_OF_RANGE,
@@ -32,6 +34,8 @@ export class TableSource {
   isClosed = false;
   /** Whether each range waits until a mirror has loaded its table. */
   waitsForLoad = false;
+  /** Whether one event may have the records of several batches, which saves promises. */
+  joinsBatches = false;
   readonly #context: ClientContext;
   readonly #log: string;
   readonly #route: () => Way | undefined;
@@ -100,6 +104,7 @@ export class TableSource {
       yield { ...caughtUp, checkpoint: formatCheckpoint(logUid, offset, prevTerm) };
     for await (const batch of subscription.chunks()) {
       this.#pauses.reset();
+      if (this.joinsBatches) addReadyRecords(batch, subscription, isBehind ? end : Infinity);
       const records = batch.every(hasKey) ? batch : batch.filter(hasKey);
       const term = canRollBack ? subscription.lastTerm : undefined;
       const checkpoint = formatCheckpoint(logUid, subscription.nextOffset, term);
@@ -130,6 +135,15 @@ export class TableSource {
   /** Ends early if the reader is closed, or moves to another link. */
   #pause(): Promise<void> {
     return sleep(this.#pauses.nextMs(), this.#attempt.signal);
+  }
+}
+
+/** Appends the records that have already arrived, but none from a batch that begins at or after `end`. */
+function addReadyRecords(records: LogRecord[], subscription: Subscription, end: number): void {
+  while (records.length < CHUNK_RECORDS && subscription.nextOffset < end) {
+    const ready = subscription.takeReadyChunk();
+    if (ready === null) return;
+    for (const record of ready) records.push(record);
   }
 }
 

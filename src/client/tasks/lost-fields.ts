@@ -6,6 +6,8 @@ import { guardedObjects, type Replacer } from '../json-loss.ts';
 
 /** A longer description uses wildcards, so that it fits into a header. */
 const DESCRIPTION_SIZE_MAX = 32 * 1024;
+/** Deeper data, and data with a cycle, takes the path with a replacer. */
+const PLAIN_DEPTH_MAX = 32;
 const ITERATOR = 'Symbol.iterator';
 /** `await` and JSON.stringify look for the last two on every object. */
 const UNGUARDED = new Set(['constructor', '__proto__', 'then', 'toJSON']);
@@ -110,17 +112,37 @@ export class LossCollector {
   }
 }
 
-/** Returns the names that the object has and its JSON lacks, or null. It calls no getter. */
-function lostFieldsOf(part: object): string[] | null {
+/** Whether JSON certainly keeps all of the value. It then needs no replacer, which makes JSON.stringify much slower. */
+export function isPlainData(value: unknown, depthLeft = PLAIN_DEPTH_MAX): boolean {
+  if (typeof value === 'number') return Number.isFinite(value);
+  if (typeof value !== 'object') return typeof value === 'string' || typeof value === 'boolean';
+  if (value === null) return true;
+  if (depthLeft === 0 || 'toJSON' in value) return false;
+  const parts: unknown[] = Object.values(value);
+  if (!isPlainContainer(value, parts.length)) return false;
+  // An array with a hole and a named field has as many values as items.
+  for (const part of Array.isArray(value) ? value : parts)
+    if (!isPlainData(part, depthLeft - 1)) return false;
+  return true;
+}
+
+/** Whether an object or array with this many enumerable fields has no others that matter. */
+function isPlainContainer(part: object, fieldCount: number): boolean {
   const prototype = Object.getPrototypeOf(part) as object | null;
   const isArray = Array.isArray(part);
-  const keys = Object.keys(part);
+  if (prototype !== null && prototype !== (isArray ? Array.prototype : Object.prototype)) return false;
   // An array has the own name `length`. Listing its other names would double the cost of a large one.
-  const own = isArray ? keys : Object.getOwnPropertyNames(part);
-  const isPlain = prototype === null || prototype === (isArray ? Array.prototype : Object.prototype);
-  if (isPlain && own.length === (isArray ? part.length : keys.length) && !guardedObjects.has(part))
-    return null;
-  if (types.isBoxedPrimitive(part)) return null;
+  return (
+    fieldCount === (isArray ? part : Object.getOwnPropertyNames(part)).length && !guardedObjects.has(part)
+  );
+}
+
+/** Returns the names that the object has and its JSON lacks, or null. It calls no getter. */
+function lostFieldsOf(part: object): string[] | null {
+  const keys = Object.keys(part);
+  if (isPlainContainer(part, keys.length) || types.isBoxedPrimitive(part)) return null;
+  const prototype = Object.getPrototypeOf(part) as object | null;
+  const isArray = Array.isArray(part);
   const names = new Set([...Object.getOwnPropertyNames(part), ...namesOf(prototype)]);
   for (const key of keys) if (!isArray || /^\d+$/.test(key)) names.delete(key);
   if (!isArray && Symbol.iterator in part) names.add(ITERATOR);

@@ -1,7 +1,7 @@
 // Encodes, decodes and validates the JSON values of tasks.
 import { stringifyExactly, withExactIntegers } from '../json.ts';
 import { lossChecker } from '../json-loss.ts';
-import { LossCollector } from './lost-fields.ts';
+import { isPlainData, LossCollector } from './lost-fields.ts';
 import type { TaskSchema } from './types.ts';
 
 /** The header of a job that describes what JSON has removed from its input. */
@@ -16,17 +16,22 @@ export interface EncodedValue {
 
 /** The caller can still correct an input, so a part that JSON would empty is refused. @throws TypeError */
 export function encodeInput(what: string, value: unknown): EncodedValue {
-  return encodeWith(what, (losses) => JSON.stringify(value, losses.replacer(lossChecker())));
+  return encodeWith(what, value, (losses) => JSON.stringify(value, losses.replacer(lossChecker())));
 }
 
 /** The step has already had its effect, so anything that JSON can encode is accepted. @throws TypeError */
 export function encodeStepValue(what: string, value: unknown): EncodedValue {
-  return encodeWith(what, (losses) => stringifyExactly(value, losses.replacer()));
+  return encodeWith(what, value, (losses) => stringifyExactly(value, losses.replacer()));
 }
 
-function encodeWith(what: string, stringify: (losses: LossCollector) => string | undefined): EncodedValue {
-  const losses = new LossCollector();
+function encodeWith(
+  what: string,
+  value: unknown,
+  stringify: (losses: LossCollector) => string | undefined,
+): EncodedValue {
   try {
+    if (isPlainData(value)) return { json: JSON.stringify(value), lost: null };
+    const losses = new LossCollector();
     return { json: stringify(losses), lost: losses.describe() };
   } catch (error) {
     throw new TypeError(`${what} must be JSON: ${(error as Error).message}`);
@@ -35,7 +40,7 @@ function encodeWith(what: string, stringify: (losses: LossCollector) => string |
 
 /** `onEmptied` gets the kind of each object that JSON turns into `{}`. @throws TypeError for any other loss. */
 export function encodeOutput(what: string, value: unknown, onEmptied: (kind: string) => void): EncodedValue {
-  return encodeWith(what, (losses) => JSON.stringify(value, losses.replacer(lossChecker(onEmptied))));
+  return encodeWith(what, value, (losses) => JSON.stringify(value, losses.replacer(lossChecker(onEmptied))));
 }
 
 /** Returns undefined for an absent or empty text. @throws SyntaxError */
