@@ -75,6 +75,8 @@ export interface NodePorts {
   readonly peers?: ClusterPeers;
   /** Only without peers. */
   readonly offsite?: Offsite | undefined;
+  /** Only without peers. */
+  readonly gathering?: NodeContext['gathering'];
   /** Gets the node's disk health before its first disk operation. */
   readonly onDiskHealth?: (health: DiskHealth) => void;
 }
@@ -264,6 +266,7 @@ export class Node {
       counters,
       handles: new HandleCache({ disk, yieldTurn: ports.yieldTurn, limit: handlesBeside(openLogsLimit), blocks: indexBlocks }),
       syncGate,
+      gathering: ports.gathering,
       writeJournal: createWriteJournal(journalParts, config.writeJournal),
       ...versionGates(config, () => node.directory.activeVersion.current),
       idempotencyKeysMax: config.idempotencyKeysMax ?? defaultIdempotencyKeysMax(buffers.memoryBudget.plan),

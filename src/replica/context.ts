@@ -6,6 +6,7 @@ import type { SyncGate } from '../segment/gates.ts';
 import type { HandleCache } from '../segment/handles.ts';
 import type { MemoryGate } from '../segment/memory-gate.ts';
 import type { RaftStateJournal } from '../segment/raft-state/journal.ts';
+import type { GatheringPort } from '../segment/log-options.ts';
 import type { SlabPool } from '../segment/tail.ts';
 import type { WriteJournal } from '../segment/write-journal/journal.ts';
 import type { CatchUpPace } from './catch-up/pace.ts';
@@ -116,6 +117,7 @@ export interface ReplicaContext {
   readonly handles: HandleCache;
   /** At most pool − 2 syncs at once. */
   readonly syncGate: SyncGate;
+  readonly gathering?: GatheringPort | undefined;
   /** Lets the small writes of many logs share one sync. */
   readonly writeJournal?: WriteJournal;
   /** Whether the active version permits the flag of segment/successor-flag.ts. */

@@ -190,6 +190,7 @@ function logOptions(context: ReplicaContext, descriptor: LogDescriptor, uid: Buf
     durability: segmentDurability(settings),
     cacheBytes: context.cacheBytes,
     syncGate: context.syncGate,
+    gathering: context.gathering,
     writeJournal: context.writeJournal,
     flagsSuccessors: context.flagsSuccessors,
     defer: context.defer,

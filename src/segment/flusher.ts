@@ -1,7 +1,8 @@
 // The one writer of a log. It takes the queued batches as a group, writes and syncs them, writes the mark and
 // reports them durable; then the next group. Truncations, the syncs of durability `interval` and the cut after
 // a full disk run in the same loop, one at a time, so that no two of them meet. So do the syncs for a checkpoint of the
-// write journal. It has no timer: batches that queue up during one sync are the next group.
+// write journal. The batches that queue up during one sync are the next group. A small group may first wait for the
+// writers that the last sync has acknowledged.
 //
 // Invariants: durable(index) is reported only after the write, the sync, the naming of the file and the mark, or
 // after the sync of its copy in the write journal; a failed sync or write is never repeated;
@@ -15,7 +16,7 @@ import { LogEnd, SEGMENT_HEAD_SIZE } from './head.ts';
 import { replaceIndex } from './index-build.ts';
 import type { SegmentList } from './list.ts';
 import { LogState } from './log-options.ts';
-import type { LogEvents, LogOptions } from './log-options.ts';
+import type { GatheringPort, LogEvents, LogOptions } from './log-options.ts';
 import { SegmentState } from './segment.ts';
 import type { Segment } from './segment.ts';
 import { SegmentWriter } from './segment-writer.ts';
@@ -33,6 +34,8 @@ export interface FlusherParts {
 }
 
 const RETRY_EVERY_MS = 1_000;
+/** The writers of a larger group gain more from working during its sync. */
+const GATHER_SIZE_MAX = 16 * 1024;
 
 interface Waiter {
   readonly resolve: () => void;
@@ -68,6 +71,8 @@ export class Flusher {
   #isSettleDelayed = false;
   readonly #becameIdle = new Latch();
   #syncWanted = false;
+  /** The next group has waited for more writers. */
+  #hasGathered = false;
   readonly #synced = new Latch();
 
   /** Continues after `durable`, in `newest`, the newest segment that has a file. */
@@ -199,6 +204,7 @@ export class Flusher {
 
   async #run(): Promise<void> {
     this.#running = true;
+    let gathered: Promise<void> | null;
     try {
       while (this.state === LogState.OPEN || this.state === LogState.FULL) {
         if (this.#cut !== null) {
@@ -209,6 +215,7 @@ export class Flusher {
         else if (this.#mustSettle) await this.#settleCopies(this.#member!);
         else if (this.#indexWaiters.length > 0) await this.#rebuildIndex();
         else if (this.#tasks.length > 0) await this.#tasks.shift()!.run();
+        else if ((gathered = this.#gather()) !== null) await gathered;
         else if (this.#group.take(this.#parts.tail, this.generation)) await this.#writeGroup();
         else break;
       }
@@ -230,8 +237,24 @@ export class Flusher {
     }
   }
 
+  /** Returns null unless the queued batches should wait for more. A group waits at most once. */
+  #gather(): Promise<void> | null {
+    const bytes = this.#parts.tail.unwrittenBytes;
+    const gathered = bytes === 0 || this.#hasGathered ? null : (this.#gatheringOf(bytes)?.wait() ?? null);
+    this.#hasGathered = gathered !== null;
+    return gathered;
+  }
+
+  /** A member of the write journal leaves the wait to the journal, whose sync it shares. */
+  #gatheringOf(bytes: number): GatheringPort | undefined {
+    const { gathering, durability } = this.#parts.options;
+    return bytes <= GATHER_SIZE_MAX && durability.mode === 'fsync' && !this.#member?.segment ? gathering : undefined;
+  }
+
   async #writeGroup(): Promise<void> {
     const group = this.#group;
+    const gathering = this.#gatheringOf(group.bytes);
+    const beganMs = gathering?.nowMs() ?? 0;
     try {
       await this.#writer.write(group, this.commitIndex);
     } catch (error) {
@@ -239,6 +262,7 @@ export class Flusher {
       this.#writeFailed(error);
       return;
     }
+    gathering?.noteSync(beganMs);
     // All state is updated before the report, because its receiver may append, truncate or close.
     const { generation } = group;
     const { index, term } = group.end;

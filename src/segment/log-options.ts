@@ -12,6 +12,15 @@ export type Durability =
   | { readonly mode: 'interval'; readonly ms: number }
   | { readonly mode: 'memory' };
 
+/** Delays a small write for writers that are about to send (tls/gathering.ts). */
+export interface GatheringPort {
+  nowMs(): number;
+  /** A small write that began at `beganMs` is durable, and its acknowledgments leave in this turn. */
+  noteSync(beganMs: number): void;
+  /** Returns null if the write should begin now. */
+  wait(): Promise<void> | null;
+}
+
 export interface LogOptions {
   readonly disk: Disk;
   /** Folder of the segments, relative to the data directory. */
@@ -26,6 +35,7 @@ export interface LogOptions {
   readonly cacheBytes: number;
   /** Bounds the syncs in flight over all logs. */
   readonly syncGate: SyncGate;
+  readonly gathering?: GatheringPort | undefined;
   /** Without it, every group syncs its own segment. */
   readonly writeJournal?: WriteJournal | undefined;
   /** Whether sealed segments get the flag of successor-flag.ts. Default: they do not. */

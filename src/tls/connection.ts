@@ -8,6 +8,7 @@ import type { ErrorCode } from '../wire/errors.ts';
 import { PREFACE_SIZE } from '../wire/limits.ts';
 import type { ClientSummary } from '../wire/session/client-summary.ts';
 import type { ConnectedSession, Identity, SessionHost } from '../wire/session/ports.ts';
+import { Habit } from './gather-rule.ts';
 import { isTls } from './node-tls.ts';
 import { shownBy } from './shown.ts';
 import type { Shown } from './shown.ts';
@@ -73,6 +74,7 @@ export class Connection implements SessionHost {
   readonly #socket: ReadingSocket;
   readonly #ports: ConnectionPorts;
   readonly #writeSizeMax: number;
+  readonly #habit = new Habit();
   #talker: Talker | null = null;
   /** The talker, while that is a client's session. */
   #session: ClientSession | null = null;
@@ -274,6 +276,7 @@ export class Connection implements SessionHost {
       }
       return;
     }
+    this.#ports.turn.gathering?.noteOutput(this.#habit);
     this.#write(chunks);
   }
 
@@ -307,7 +310,9 @@ export class Connection implements SessionHost {
     this.#ports.turn.onInput();
     const hadShare = this.bytesSinceResume < RESUME_SHARE_SIZE;
     this.bytesSinceResume += chunk.length;
-    this.#talker!.receive(chunk, this.#ports.monotonicMs());
+    const nowMs = this.#ports.monotonicMs();
+    this.#ports.turn.gathering?.noteInput(this.#habit, nowMs);
+    this.#talker!.receive(chunk, nowMs);
     if (this.#nodePaused) this.setNodePaused(true);
     else if (hadShare && this.bytesSinceResume >= RESUME_SHARE_SIZE && this.#session !== null) this.#yieldTurn();
   };

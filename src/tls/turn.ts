@@ -1,8 +1,11 @@
 // The end of a turn of the event loop: the work of one poll phase (appends to logs, answers to connections) is
 // passed on once, not once per request. Logs come before sockets, because a disk write runs in the thread
 // pool while the sockets are served.
+import type { Gathering } from './gathering.ts';
 
 export class Turn {
+  /** Only a single node has one. */
+  gathering: Gathering | null = null;
   /** Called when a turn gets its first work. */
   onBegin: () => void = () => {};
   /** Called before input from a socket is handled. A turn may have begun long before that input was sent. */
@@ -20,16 +23,21 @@ export class Turn {
   /** Runs `task` once at the end of this turn, before any socket is written. */
   readonly defer = (task: () => void): void => {
     this.#tasks.push(task);
-    this.#schedule();
+    this.schedule();
   };
 
   /** Calls `target.flush()` at the end of this turn. The caller must ask only once per turn. */
   flushLater(target: { flush(): void }): void {
     this.#flushes.push(target);
-    this.#schedule();
+    this.schedule();
   }
 
-  #schedule(): void {
+  get isScheduled(): boolean {
+    return this.#scheduled;
+  }
+
+  /** Makes sure that this turn has an end. */
+  schedule(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
     this.onBegin();
@@ -51,6 +59,7 @@ export class Turn {
     this.#flushes = [];
     for (const target of flushes) target.flush();
     this.#scheduled = false;
-    if (this.#tasks.length + this.#flushes.length > 0) this.#schedule();
+    this.gathering?.noteTurnEnd();
+    if (this.#tasks.length + this.#flushes.length > 0) this.schedule();
   };
 }

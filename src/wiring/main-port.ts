@@ -30,6 +30,7 @@ import type { UnreadRecords } from '../wire/operations/consumers.ts';
 import { httpPorts, sessionConfig } from './from-settings.ts';
 import type { KafkaPort } from './kafka.ts';
 import { monotonicMs } from './monotonic.ts';
+import { gatherHttpWriters } from './gathering.ts';
 import type { Parts } from './parts.ts';
 import { channelOf } from './peering.ts';
 
@@ -139,6 +140,7 @@ export class MainPort {
       if (this.sessionGates !== null) noteActivity();
     };
     this.#http.prependListener('request', parts.turn.onInput);
+    if (parts.turn.gathering !== null) gatherHttpWriters(this.#http, parts.turn.gathering);
     if (this.sessionGates !== null) this.#http.prependListener('request', limitGarbageOfBody);
   }
 

@@ -33,6 +33,8 @@ export class Counters {
   coldReads = 0;
   memoryPauses = 0;
   journalFrames = 0;
+  /** Write groups that waited for more writers. */
+  gatherings = 0;
   readonly #ended = new Map<string, Map<number, number>>();
 
   /** How often each kind of request ended how: `what CODE`. */
@@ -76,6 +78,7 @@ export class Counters {
       'truncations', 'rolls', 'snapshotWrites', 'snapshotLoads', 'trims', 'duplicates', 'coldReads', 'memoryPauses',
       'journalFrames',
     ];
+    if (nodes === 1) numbers.push('gatherings');
     if (nodes > 1) numbers.push('snapshotInstalls', 'repairs', 'configChanges');
     const missing: string[] = numbers.filter((key) => this[key] === 0);
     for (const [whats, code] of MARKS) {

@@ -87,6 +87,24 @@ export const FOCUSES: readonly Focus[] = [
     changes: { seconds: 10 },
   },
   {
+    // Writers send again as soon as they are answered, so write groups wait for them while the node crashes.
+    name: 'prompt-writers',
+    mark: 'gatherings',
+    nodeCount: 1,
+    faults: { kill: 0.5, powerCut: 0.3, stop: 1, reset: 0.5, diskFull: 2 },
+    changes: {
+      seconds: 2,
+      logs: FOUR_LOGS.slice(0, 2),
+      clients: { ...FEW_WRITERS, sequenced: 2, fetchers: 0 },
+      network: { ...SLOW_NETWORK, delayMinUs: 20, delayMaxUs: 100, lossChance: 0 },
+      pace: { syncMinUs: 1000, syncMaxUs: 3000, syncRareChance: 0, syncRareUs: 0 },
+      turnMaxUs: 50,
+      thinkUs: 100,
+      depth: 1,
+      recordBytesMax: 400,
+    },
+  },
+  {
     name: 'forgetful',
     nodeCount: 3,
     faults: { rot: 0.5, kill: 1, partition: 2 },

@@ -53,6 +53,12 @@ test('worlds of every size are clean', async () => {
   assert.match(output, /^5 worlds, 0 failed/m);
 });
 
+test('write groups that wait for prompt writers lose nothing in crashes and power cuts', async () => {
+  const { code, output } = await sim('--focus', 'prompt-writers', '--seed', '1', '--seeds', '3', '--quiet');
+  assert.is(code, 0, output);
+  assert.match(output, /powerCuts [1-9].*gatherings [1-9]/);
+});
+
 test('a cluster of an old release is raised while its nodes are replaced', async () => {
   const { code, output } = await sim('--nodes', '3', '--seed', '3', '--seconds', '6', '--upgrade', '--quiet');
   assert.is(code, 0, output);

@@ -17,6 +17,7 @@ import { KeyStreamWorld } from './key-streams/world.ts';
 import { MirrorWorld } from './mirrors/world.ts';
 import { MixWorld } from './mix/world.ts';
 import { DiskStalls } from './node/disk-stalls.ts';
+import { countGatherings } from './node/gathering.ts';
 import { OperatorWorld } from './operator/world.ts';
 import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
 import { PartialWorld } from './partial/world.ts';
@@ -70,12 +71,13 @@ export function optionsOf(seed: number, wishes: WorldWishes): SimOptions {
 export function worldOf(seed: number, wishes: WorldWishes, lines: ((line: string) => void) | null) {
   const world = wishes.kind ? new KINDS[wishes.kind](seed, lines) : new World(optionsOf(seed, wishes), lines);
   if (wishes.stalls || wishes.focus?.stalls) new DiskStalls(world.scheduler, seed, wishes.focus?.stalls);
-  if (!usesJournal(seed) || wishes.kind === 'damage' || wishes.kind === 'remedies') return world;
-  const journal = new JournalUse(world.scheduler, seed);
+  if (wishes.kind === 'damage' || wishes.kind === 'remedies') return world;
+  const journal = usesJournal(seed) ? new JournalUse(world.scheduler, seed) : null;
   const run = async (): Promise<WorldResult> => {
     const result = await world.run();
-    result.counters.journalFrames += journal.frames;
-    return { ...result, violation: result.violation ?? journal.violation };
+    result.counters.gatherings += countGatherings(world.scheduler);
+    result.counters.journalFrames += journal?.frames ?? 0;
+    return { ...result, violation: result.violation ?? journal?.violation ?? null };
   };
   return { scheduler: world.scheduler, run };
 }

@@ -48,7 +48,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/forwards/targets/': ['outbound/', 'kafka-wire/', 'features/forwards/', 'client/', 'tls/', 'wire/', 'text/'],
   'features/push/': ['features/push/', 'features/forwards/targets/', 'outbound/', 'client/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
-  'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
+  'tls/': ['tls/', 'segment/gates.ts', 'segment/log-options.ts', 'wire/', 'text/printable.ts', 'text/units.ts'],
   'kafka/': ['kafka/', 'kafka-wire/', 'features/compaction/policy.ts', 'index/disk.ts', 'memory-gate/', 'serve/', 'node/', 'replica/', 'segment/', 'text/', 'wire/'],
   'memory-gate/': ['memory-gate/', 'tls/stall-timer.ts', 'node/memory-budget.ts', 'wire/session/ports.ts'],
   'http/': ['http/', 'memory-gate/', 'monitor/', 'features/key-streams/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/log-description.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],

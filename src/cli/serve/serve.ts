@@ -14,6 +14,7 @@ import { CannotLockError, DirectoryInUseError } from '../../segment/lock/lock-ho
 import { startSidecar } from '../../sidecar.ts';
 import type { ReadyInfo, Sidecar } from '../../sidecar.ts';
 import { explainLoopbackInContainer } from '../../start/container.ts';
+import { allowGathering } from '../../wiring/gathering.ts';
 import { controlGarbage } from '../../start/garbage.ts';
 import { memoryPlanOf } from '../../start/memory-limit.ts';
 import { StartError } from '../../start/start-checks.ts';
@@ -129,6 +130,7 @@ export async function begin(values: OptionValues, exit: EarlyExit = endAtOnce): 
   crashLoudly(logger);
   logWarnings(logger);
   tuneEngine();
+  allowGathering();
   controlGarbage(memoryPlanOf(settings));
   // Until run() listens, SIGHUP would end the process. The certificate it asks for is read now anyway.
   if (process.stderr.isTTY !== true) process.on('SIGHUP', () => undefined);

@@ -1,10 +1,11 @@
 // Collects the copies of write groups into frames. One frame is in flight, and the next one fills meanwhile. A frame is
-// written at the end of a turn, so it has no timer.
+// written at the end of a turn. A small one may first wait for the writers that the last frame has acknowledged.
 //
 // Invariant: a frame is written only after the one before it was synced, so only the last frame can be torn.
 import { assert } from '../../wire/assert.ts';
 import { copyBytes } from '../../wire/bytes.ts';
 import type { WriteGroup } from '../flusher.ts';
+import type { GatheringPort } from '../log-options.ts';
 import { COPY_HEAD_SIZE, encodeCopyHead, FRAME_HEAD_SIZE } from './format.ts';
 
 /**
@@ -13,12 +14,16 @@ import { COPY_HEAD_SIZE, encodeCopyHead, FRAME_HEAD_SIZE } from './format.ts';
  */
 export type StoreFrame = (frame: Buffer, size: number, groupCount: number) => Promise<boolean>;
 
+/** The writers of a larger frame gain more from working during its sync. */
+const GATHER_SIZE_MAX = 32 * 1024;
+
 export class FrameQueue {
   /** Whether a frame is being written or synced. */
   isInFlight = false;
   readonly #buffer: Buffer;
   readonly #store: StoreFrame;
   readonly #defer: (task: () => void) => void;
+  readonly #gathering: GatheringPort | undefined;
   /** Whether `#store` is using the buffer. It can wake a log, whose copy would then miss the frame. */
   #isStoring = false;
   #size = FRAME_HEAD_SIZE;
@@ -28,10 +33,16 @@ export class FrameQueue {
   #result: Promise<boolean> | null = null;
   #resolve: (isDurable: boolean) => void = () => {};
 
-  constructor(frameBytes: number, store: StoreFrame, defer: (task: () => void) => void) {
+  constructor(
+    frameBytes: number,
+    store: StoreFrame,
+    defer: (task: () => void) => void,
+    gathering?: GatheringPort,
+  ) {
     this.#buffer = Buffer.allocUnsafeSlow(frameBytes);
     this.#store = store;
     this.#defer = defer;
+    this.#gathering = gathering;
   }
 
   get bufferBytes(): number {
@@ -72,12 +83,18 @@ export class FrameQueue {
     return this.#result;
   }
 
-  readonly #writeTask = (): void => void this.#write();
+  readonly #writeTask = (): void => {
+    const gathered = this.#size <= GATHER_SIZE_MAX ? this.#gathering?.wait() : null;
+    if (gathered) void gathered.then(() => this.#write());
+    else void this.#write();
+  };
 
   async #write(): Promise<void> {
     assert(!this.isInFlight, 'one frame is in flight at a time');
     const resolve = this.#resolve;
     const size = this.#size;
+    const gathering = size <= GATHER_SIZE_MAX ? this.#gathering : undefined;
+    const beganMs = gathering?.nowMs() ?? 0;
     this.#isStoring = true;
     const stored = this.#store(this.#buffer, size, this.#groupCount);
     this.#isStoring = false;
@@ -88,6 +105,7 @@ export class FrameQueue {
     this.#result = null;
     this.isInFlight = true;
     resolve(await stored);
+    gathering?.noteSync(beganMs);
     this.isInFlight = false;
     // The logs that were just served can add their next groups until the end of this turn.
     if (this.#groupCount > 0) this.#defer(this.#writeTask);

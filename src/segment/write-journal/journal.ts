@@ -11,6 +11,7 @@ import { messageOf } from '../damage.ts';
 import type { WriteGroup } from '../flusher.ts';
 import { SyncGate } from '../gates.ts';
 import type { JournalTag } from '../head.ts';
+import type { GatheringPort } from '../log-options.ts';
 import { JournalFiles, removeWriteJournal } from './files.ts';
 import { roundUpToPage } from './format.ts';
 import { FrameQueue } from './frames.ts';
@@ -21,6 +22,7 @@ import { type JournalState, NEXT_STATES } from './state.ts';
 export interface JournalPorts {
   readonly disk: Disk;
   readonly syncGate: SyncGate;
+  readonly gathering?: GatheringPort | undefined;
   readonly defer: (task: () => void) => void;
   readonly randomBytes: (size: number) => Buffer;
   readonly monotonicMs: () => number;
@@ -237,7 +239,10 @@ export class WriteJournal {
     const files = await JournalFiles.create(disk, { journalId, isPatterned: true }, this.limits.fileBytes);
     const store = (frame: Buffer, size: number, groupCount: number): Promise<boolean> =>
       this.#store(files, frame, size, groupCount);
-    this.#running = { files, frames: new FrameQueue(this.limits.frameBytes, store, defer) };
+    this.#running = {
+      files,
+      frames: new FrameQueue(this.limits.frameBytes, store, defer, this.#ports.gathering),
+    };
     this.#problem = null;
     this.#enter('running');
   }

@@ -41,6 +41,7 @@ import type { SimSocket } from '../net/stream.ts';
 import { DiskStalls } from './disk-stalls.ts';
 import { DiskPace } from './disk-pace.ts';
 import type { DiskPaceOptions } from './disk-pace.ts';
+import { startGathering } from './gathering.ts';
 import { MessagePeers } from './message-peers.ts';
 import { SimProcess } from './process.ts';
 import { addressOf, NO_CHANNEL, nodeAt, peersOf } from './sim-peers.ts';
@@ -226,7 +227,7 @@ export class SimNode {
         randomBytes,
         logEvent,
         onMemoryPause: (paused) => this.#pauseAll(paused),
-        ...(peers === null ? {} : { peers }),
+        ...(peers === null ? { gathering: startGathering(this.#scheduler, process, this.#turn!, this.clock) } : { peers }),
       },
       { ...this.#nodeConfig(this.#identity), writeJournal },
     );
