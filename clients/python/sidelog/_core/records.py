@@ -104,8 +104,11 @@ def encode_fields(value: Text | None, key: Text | None, headers: Headers, time: 
         flags |= HEADERS
         parts.append(ranged("the number of headers", len(pairs), 1, 65535).to_bytes(2))
         for name, data in pairs:
-            parts.append(sized("a name", name.encode()))
-            parts.append(sized("a header's value", to_bytes("a header's value", data)))
+            label = name.encode()
+            data = data.encode() if type(data) is str else to_bytes("a header's value", data)
+            if len(label) > 65535 or len(data) > 65535:
+                raise ValueError("a header's name and its value each have at most 65,535 bytes")
+            parts += len(label).to_bytes(2), label, len(data).to_bytes(2), data
     fields = b"".join(parts)
     if value is None:
         return pack(">IBQ", 9 + len(fields), flags | NO_VALUE, time) + fields
