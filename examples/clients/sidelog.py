@@ -1118,8 +1118,11 @@ def encode_fields(value: Text | None, key: Text | None, headers: Headers, time: 
         flags |= HEADERS
         parts.append(ranged("the number of headers", len(pairs), 1, 65535).to_bytes(2))
         for name, data in pairs:
-            parts.append(sized("a name", name.encode()))
-            parts.append(sized("a header's value", to_bytes("a header's value", data)))
+            label = name.encode()
+            data = data.encode() if type(data) is str else to_bytes("a header's value", data)
+            if len(label) > 65535 or len(data) > 65535:
+                raise ValueError("a header's name and its value each have at most 65,535 bytes")
+            parts += len(label).to_bytes(2), label, len(data).to_bytes(2), data
     fields = b"".join(parts)
     if value is None:
         return pack(">IBQ", 9 + len(fields), flags | NO_VALUE, time) + fields
@@ -11945,7 +11948,10 @@ class BaseQueue[ClientT](abc.ABC):
         with hooked(self.around_enqueue, call):
             records = [task_record(name, value, call.key, call.headers) for value in values]
             submission = Submission(records, once, due, options, debounced)
-            return await self._call(lambda backend: backend.enqueue(submission), deadline)
+            return await self._submit(submission, deadline)
+
+    async def _submit(self, submission: Submission, deadline: float) -> list[Enqueued]:
+        return await self._call(lambda backend: backend.enqueue(submission), deadline)
 
     async def _wait(self, job_id: str, max_wait: Duration | None, timeout: Duration | None) -> TaskStatus:
         ref, time_left = decode_job_id(job_id), countdown("max_wait", max_wait)
@@ -12136,6 +12142,38 @@ class AsyncQueue(BaseQueue[AsyncClient]):
         return await call(self.client._state.session)
 
 
+# ---- _tasks/direct_enqueue.py
+
+_DIRECT_CALLS_MAX = 16  # further concurrent callers share batches in the I/O thread
+
+
+class DirectEnqueues:
+    def __init__(self, setup: QueueSetup, writers: Mapping[Session, QueueWriter]):
+        self._setup, self._writers = setup, writers
+        self._calls: set[object] = set()
+
+    def enqueue(self, client: Client, submission: Submission, deadline: float) -> list[Enqueued] | None:
+        """Returns None if nothing was stored, and `RemoteQueue.enqueue` must handle the submission."""
+        session = client._state.background.session
+        writer = None if session is None else self._writers.get(session)
+        if session is None or writer is None or (target := writer.target) is None:
+            return None
+        if len(submission.records) != 1 or len(self._calls) >= _DIRECT_CALLS_MAX:
+            return None
+        jobs: list[Enqueued] = []
+        queue, call = RemoteQueue(self._setup, writer, session, deadline), object()
+        try:
+            self._calls.add(call)
+            client._run_until(queue._append(*target, submission, jobs), deadline)
+        except Error as error:
+            if error.outcome_unknown or error.code not in REPLACEMENT_CODES:
+                raise
+            return None
+        finally:
+            self._calls.discard(call)
+        return jobs
+
+
 # ---- _tasks/blocking_queue.py
 
 class Task[InputT, ResultT](BaseTask[InputT, ResultT]):
@@ -12234,6 +12272,14 @@ class Queue(BaseQueue[Client]):
 
     def _new_client(self) -> Client:
         return connect(wait=0)
+
+    @functools.cached_property
+    def _direct(self) -> DirectEnqueues:
+        return DirectEnqueues(self._setup, self._writers)
+
+    async def _submit(self, submission: Submission, deadline: float) -> list[Enqueued]:
+        jobs = self._direct.enqueue(self.client, submission, deadline) if self._memory is None else None
+        return jobs or await super()._submit(submission, deadline)
 
     async def _on_session[T](self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
         return self.client._wait(call)

@@ -183,6 +183,26 @@ def test_a_connection_that_has_ended_during_a_loan_gets_no_request(own_server, c
     assert (raised.value.code, raised.value.outcome_unknown) == (Code.CONNECT_FAILED, False)
 
 
+def test_direct_and_shared_enqueues_of_many_threads_get_their_own_ids(server, queue):
+    queue.task(lambda number: number, name="echo")
+    queue.enqueue("echo", -1)
+    with ThreadPoolExecutor(40) as pool:
+        with server.frozen():
+            calls = [pool.submit(queue.enqueue, "echo", number) for number in range(40)]
+            wait_until(lambda: all(call.running() for call in calls))
+        jobs = [call.result(30) for call in calls]
+    queue.work(parallel=20, until_empty=True)
+    assert [queue.result(job.id) for job in jobs] == list(range(40))
+    assert queue.client.describe_log(queue.log).committed_end == 41
+
+
+def test_a_direct_enqueue_creates_a_deleted_queue_again(queue):
+    queue.enqueue("task", "old")
+    queue.client.delete_log(queue.log)
+    queue.enqueue("task", "new")
+    assert values_in(queue.client, queue.log) == [b'"new"']
+
+
 def test_a_connection_that_has_claimed_jobs_is_not_lent(client, log):
     def handle(job):
         for _ in range(30):

@@ -214,7 +214,10 @@ class BaseQueue[ClientT](abc.ABC):
         with hooked(self.around_enqueue, call):
             records = [task_record(name, value, call.key, call.headers) for value in values]
             submission = Submission(records, once, due, options, debounced)
-            return await self._call(lambda backend: backend.enqueue(submission), deadline)
+            return await self._submit(submission, deadline)
+
+    async def _submit(self, submission: Submission, deadline: float) -> list[Enqueued]:
+        return await self._call(lambda backend: backend.enqueue(submission), deadline)
 
     async def _wait(self, job_id: str, max_wait: Duration | None, timeout: Duration | None) -> TaskStatus:
         ref, time_left = decode_job_id(job_id), countdown("max_wait", max_wait)

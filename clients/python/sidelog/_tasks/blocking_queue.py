@@ -17,10 +17,11 @@ from .._core.wire import Duration
 from .._io.session import Session
 from .._worker import Worker
 from .base_queue import BaseQueue, QueueWorkerOptions
+from .direct_enqueue import DirectEnqueues
 from .job import run_inline
 from .signature import NO_INPUT
 from .task import AsyncFunction, BaseTask, PlainFunction, TaskOptions
-from .values import BatchOptions, Enqueued, EnqueueOptions, OutputEvent, TaskStatus
+from .values import BatchOptions, Enqueued, EnqueueOptions, OutputEvent, Submission, TaskStatus
 
 
 class Task[InputT, ResultT](BaseTask[InputT, ResultT]):
@@ -119,6 +120,14 @@ class Queue(BaseQueue[Client]):
 
     def _new_client(self) -> Client:
         return connect(wait=0)
+
+    @functools.cached_property
+    def _direct(self) -> DirectEnqueues:
+        return DirectEnqueues(self._setup, self._writers)
+
+    async def _submit(self, submission: Submission, deadline: float) -> list[Enqueued]:
+        jobs = self._direct.enqueue(self.client, submission, deadline) if self._memory is None else None
+        return jobs or await super()._submit(submission, deadline)
 
     async def _on_session[T](self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
         return self.client._wait(call)
