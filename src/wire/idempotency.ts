@@ -1,6 +1,6 @@
 // Idempotency keys (docs/protocol/idempotency.md). A log remembers the key of an append for a limited time,
 // so a repeated request stores nothing and gets the original response.
-import { createHash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import { ErrorCode, ProtocolError } from './errors.ts';
 import type { Field, Values } from './layout.ts';
 import {
@@ -32,6 +32,8 @@ export const KEY_WINDOW_MS_DEFAULT = 600_000;
 export const KEY_WINDOW_MS_MIN = 1_000;
 export const KEY_WINDOW_MS_MAX = 30 * 24 * 3_600_000;
 export const DIGEST_SIZE = 16;
+/** Copying a larger part would cost more than a Hash object. */
+const JOINED_SIZE_MAX = 2048;
 
 /**
  * The fingerprint for senders that deduplicate by key alone. A request with different content then also
@@ -41,9 +43,19 @@ export const ANY_REQUEST: Buffer = Buffer.alloc(DIGEST_SIZE);
 
 /** Returns the truncated SHA-256 of the concatenated parts. A log stores keys in this form. */
 export function digestOf(...parts: readonly (Uint8Array | string)[]): Buffer {
-  const hash = createHash('sha256');
-  for (const part of parts) hash.update(part);
-  return hash.digest().subarray(0, DIGEST_SIZE);
+  const text = sha256Of(parts);
+  const digest = Buffer.alloc(DIGEST_SIZE);
+  for (let i = 0; i < DIGEST_SIZE; i++) digest[i] = text.charCodeAt(i);
+  return digest;
+}
+
+/** Returns Latin-1. A Hash object, and a Buffer from native code, each cost more than hashing a few hundred bytes. */
+function sha256Of(parts: readonly (Uint8Array | string)[]): string {
+  if (parts.length === 1) return hash('sha256', parts[0]!, 'binary');
+  if (parts.some(({ length }) => length > JOINED_SIZE_MAX))
+    return parts.reduce((stream, part) => stream.update(part), createHash('sha256')).digest('binary');
+  const bytes = Buffer.concat(parts.map((part) => (typeof part === 'string' ? Buffer.from(part) : part)));
+  return hash('sha256', bytes, 'binary');
 }
 
 /**

@@ -1,5 +1,5 @@
 // The attributes of a message: Amazon's rules for them, their JSON, and the digest that SDKs compare.
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { invalid, SqsError, shown } from './errors.ts';
 import { Input } from './input.ts';
 
@@ -114,7 +114,7 @@ export function jsonOfAttributes(attributes: readonly Attribute[]): object | und
 }
 
 export function md5Of(bytes: Buffer): string {
-  return createHash('md5').update(bytes).digest('hex');
+  return hash('md5', bytes);
 }
 
 /**
