@@ -18,10 +18,13 @@ run() {
 }
 
 run rivals --rounds 7 --redis "$redis" --nats "$nats"
+run interfaces --redis "$redis"
+run interfaces --redis "$redis" --volume --filter '^(ts|python|go) (append|enqueue|work) 1.5KB'
+run disks --rounds 7 --redis "$redis"
 run busy-logs --redis "$redis" --nats "$nats"
 run ordinary --seconds 5 --redis "$redis" --nats "$nats"
 run groups --rounds 7 --redis "$redis" --nats "$nats" --case one,three
-run builds --rounds 7 --case start,version,idle,logs,H1,H2,H5 dist/sidelog.cjs
+run builds --rounds 7 --case start,version,idle,logs dist/sidelog.cjs
 run apps --rounds 5 --redis "$redis"
 run fair --redis "$redis"
 run push

@@ -1,7 +1,7 @@
-// Compares the libraries that applications use: ours beside BullMQ, arq, RQ, asynq and ioredis. The cases `log` and
-// `logs` also compare a minimal client of each server. Redis runs with `appendfsync always`. Each case runs on this
-// disk, and again with 2 ms added to every sync, which needs Linux and a C compiler. The first run installs the rivals
-// into the CI cache.
+// The comparisons of libraries that interfaces.mjs lacks: a cold start beside BullMQ, jobs beside arq, RQ and asynq, and
+// many logs beside ioredis and a minimal client of each server. Redis runs with `appendfsync always`. Each case runs on
+// this disk, and again with 2 ms added to every sync, which needs Linux and a C compiler. The first run installs the
+// rivals into the CI cache.
 //
 //   node bench/apps.mjs --redis PATH [--case NAME,…] [--rounds N]
 import { spawn } from 'node:child_process';
@@ -32,19 +32,11 @@ const OURS = new Set(['sidelog', 'tasks', 'produce', 'minimal-sidelog']);
  */
 const CASES = {
   cold: { ...TYPESCRIPT, isCold: true, loads: [{ concurrency: 1, jobs: [1500, 200] }] },
-  single: { ...TYPESCRIPT, warmUpJobs: [10_000, 2000], loads: [{ concurrency: 1, jobs: [1000, 100] }] },
-  concurrent: { ...TYPESCRIPT, warmUpJobs: [10_000, 5000], loads: [{ concurrency: 50, jobs: [9000, 2000] }] },
   python: {
     client: pythonClient,
     libraries: ['sidelog', 'arq', 'rq'],
     warmUpJobs: [10_000, 3000],
     loads: [{ concurrency: 50, jobs: [1000, 500] }],
-  },
-  tasks: {
-    client: nodeClient,
-    libraries: ['tasks', 'bullmq'],
-    warmUpJobs: [10_000, 5000],
-    loads: [{ concurrency: 50, jobs: [9000, 2000] }],
   },
   'python-tasks': {
     client: pythonClient,
@@ -60,7 +52,6 @@ const CASES = {
     warmUpJobs: [10_000, 3000],
     loads: [{ concurrency: 50, jobs: [5000, 1000] }],
   },
-  log: { ...APPENDS, loads: [{ concurrency: 128, logs: 1, jobs: [50_000, 10_000] }] },
   logs: {
     ...APPENDS,
     loads: [

@@ -77,8 +77,8 @@ export class Processes {
   }
 
   /** Starts another program, which says nothing. */
-  start(program, args) {
-    const child = spawn(program, args, { stdio: 'ignore' });
+  start(program, args, options = { stdio: 'ignore' }) {
+    const child = spawn(program, args, options);
     this.#children.add(child);
     return { child };
   }

@@ -7,7 +7,7 @@ import { here } from '../processes.mjs';
 
 const SOURCES = join(here, 'support', 'apps');
 const FOLDER = join(CACHE, 'bench-apps');
-const NODE_PACKAGES = ['bullmq@6.9.0', 'ioredis@6.2.0'];
+const NODE_PACKAGES = ['bullmq@6.9.14', 'ioredis@6.2.0'];
 const PYTHON_PACKAGES = ['arq==0.28.0', 'rq==3.1.0', 'redis==5.3.1', 'hiredis==3.5.0'];
 
 function run(program, args, cwd = FOLDER) {
@@ -28,17 +28,25 @@ export function installNodePackages(folderName, packages) {
   return folder;
 }
 
+/** Returns the folder whose node_modules has BullMQ and ioredis. */
+export function nodePeers() {
+  return installNodePackages('node', NODE_PACKAGES);
+}
+
 export function nodeClient() {
-  return [process.execPath, join(SOURCES, 'client.mjs'), installNodePackages('node', NODE_PACKAGES)];
+  return [process.execPath, join(SOURCES, 'client.mjs'), nodePeers()];
+}
+
+/** Returns the interpreter of a virtual environment with the packages, each of which is given as NAME==VERSION. */
+export function installPythonPackages(folderName, packages) {
+  const python = join(FOLDER, folderName, 'bin', 'python');
+  if (!existsSync(python)) run('python3', ['-m', 'venv', folderName]);
+  run(python, ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', ...packages]);
+  return python;
 }
 
 export function pythonClient() {
-  const bin = join(FOLDER, 'python', 'bin');
-  if (!existsSync(join(bin, 'rq'))) {
-    run('python3', ['-m', 'venv', 'python']);
-    run(join(bin, 'pip'), ['install', '--quiet', ...PYTHON_PACKAGES]);
-  }
-  return [join(bin, 'python'), '-B', join(SOURCES, 'client.py')];
+  return [installPythonPackages('python', PYTHON_PACKAGES), '-B', join(SOURCES, 'client.py')];
 }
 
 export function goClient() {

@@ -1,7 +1,7 @@
 // A consumer group of Redis Streams as a queue: XREADGROUP and XACK, in RESP2.
 import { openLine, VALUE } from './line.mjs';
 
-const STREAM = 'jobs';
+export const STREAM = 'jobs';
 const CR = 13;
 
 export function command(...words) {
