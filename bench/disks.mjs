@@ -54,15 +54,17 @@ async function prepare(system) {
   await system.queue.createGroup(false);
   Object.assign(system, { workers: [], backlog: 0 });
   if (system.kind !== 'sidelog' || values.quick) return;
-  for (let left = WARM_UP_COUNT; left > 0; ) left -= (await write(system, 300, 8)).count;
-  for (let left = WARM_UP_COUNT; left > 0; ) left -= (await work(system, 300, 16)).count;
+  for (let left = WARM_UP_COUNT; left > 0;) left -= (await write(system, 300, 8)).count;
+  for (let left = WARM_UP_COUNT; left > 0;) left -= (await work(system, 300, 16)).count;
 }
 
 function append(system, socket) {
   const startMs = performance.now();
   system.backlog++;
   return new Promise((resolve, reject) => {
-    socket.append(KINDS[system.kind].log, (error) => (error === null ? resolve({ ms: performance.now() - startMs }) : reject(error)));
+    socket.append(KINDS[system.kind].log, (error) =>
+      error === null ? resolve({ ms: performance.now() - startMs }) : reject(error),
+    );
   });
 }
 
@@ -80,7 +82,10 @@ async function repeat(ms, steps) {
 
 /** Each writer has its own connection, and waits for each response. */
 function write(system, ms, writers) {
-  return repeat(ms, system.sockets.slice(0, writers).map((socket) => () => append(system, socket)));
+  return repeat(
+    ms,
+    system.sockets.slice(0, writers).map((socket) => () => append(system, socket)),
+  );
 }
 
 /** The appends arrive at random times on random connections, and do not wait for each other. */
@@ -90,7 +95,8 @@ async function arrive(system, ms, perSecond) {
   const endMs = performance.now() + ms;
   for (let atMs = endMs - ms; atMs < endMs; atMs += (Math.log(1 / (1 - Math.random())) * 1000) / perSecond) {
     // Timers are too coarse for these intervals.
-    while (performance.now() < atMs) await new Promise((resolve) => setImmediate(resolve, Atomics.wait(napCell, 0, 0, 0.02)));
+    while (performance.now() < atMs)
+      await new Promise((resolve) => setImmediate(resolve, Atomics.wait(napCell, 0, 0, 0.02)));
     appends.push(append(system, system.sockets[Math.floor(Math.random() * system.sockets.length)]));
   }
   return { ms: median(await Promise.all(appends), 'ms') };

@@ -29,7 +29,17 @@ export async function mountSlowVolume(directory) {
   });
   await once(server.stdout, 'data');
   const device = run('losetup', '--find', '--show', '--direct-io=on', image);
-  run('mkfs.ext4', '-q', '-N', '32768', '-J', 'size=32', '-E', 'nodiscard,lazy_itable_init=0,lazy_journal_init=0', device);
+  run(
+    'mkfs.ext4',
+    '-q',
+    '-N',
+    '32768',
+    '-J',
+    'size=32',
+    '-E',
+    'nodiscard,lazy_itable_init=0,lazy_journal_init=0',
+    device,
+  );
   run('mount', device, folder);
   // The device is released with its last mount.
   run('losetup', '--detach', device);
@@ -40,7 +50,12 @@ export async function mountSlowVolume(directory) {
 
 /** The server must outlive the mount, because unmounting writes to the device. */
 function unmount(server, home, image, folder) {
-  run('sh', '-c', 'for i in $(seq 100); do umount "$0" 2> /dev/null && exit; sleep 0.2; done; exit 1', folder);
+  run(
+    'sh',
+    '-c',
+    'for i in $(seq 100); do umount "$0" 2> /dev/null && exit; sleep 0.2; done; exit 1',
+    folder,
+  );
   run('umount', '--lazy', image);
   server.kill();
   rmSync(home, { recursive: true });

@@ -45,7 +45,13 @@ export async function startRedis(processes, program) {
   ]);
   await listening(port);
   const label = `Redis ${versionOf(program)}, appendfsync always`;
-  return { label, kind: 'redis', pid: server.child.pid, ports: async () => [port], end: ending(processes, [server], data) };
+  return {
+    label,
+    kind: 'redis',
+    pid: server.child.pid,
+    ports: async () => [port],
+    end: ending(processes, [server], data),
+  };
 }
 
 export async function startJetStream(processes, program, syncs, nodeCount = 3) {

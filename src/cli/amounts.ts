@@ -4,6 +4,7 @@
 import { parseDurationOrMs, parseSizeOrBytes, type Warn } from '../text/units.ts';
 import type { OptionValues } from './command.ts';
 import { parsedOption } from './connection.ts';
+import { writeWarning } from './output/stdout.ts';
 
 /** Bytes; undefined when the option is not given. Throws CliError. */
 export function sizeOption(values: OptionValues, name: string): number | undefined {
@@ -16,5 +17,5 @@ export function durationOption(values: OptionValues, name: string): number | und
 }
 
 export function warnAbout(option: string): Warn {
-  return (message) => process.stderr.write(`sidelog: warning: --${option}: ${message}\n`);
+  return (message) => writeWarning(`--${option}: ${message}`);
 }

@@ -7,7 +7,7 @@ import { decodeText, excerpt, linesOf } from '../text/lines.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
 import { setting } from './connection.ts';
-import { printJson, writeStdout } from './output/stdout.ts';
+import { printJson, writeStdout, writeWarning } from './output/stdout.ts';
 
 const ACTIONS = ['read', 'produce', 'consume', 'jobs', 'admin'] as const;
 const USUAL = 'policy.csv';
@@ -32,7 +32,7 @@ async function check({ values, operands }: CommandInput): Promise<ExitCode> {
   if (action === undefined) throw new CliError(`"${word}" is no action; expected ${ACTIONS.join(', ').replace(/, ([^,]*)$/, ' or $1')}`, Exit.usage);
   const file = setting(values, 'policy') ?? USUAL;
   const { text, rules } = readRules(file);
-  if (rules.warning !== '') process.stderr.write(`sidelog: warning: ${file}: ${rules.warning}\n`);
+  if (rules.warning !== '') writeWarning(`${file}: ${rules.warning}`);
   const line = rules.find(subject, action, log)?.line ?? null;
   const rule = line === null ? null : lineOf(text, line);
   if (!process.stdout.isTTY) printJson({ allowed: rule !== null, file, line, rule });

@@ -19,7 +19,13 @@ export function libraryFeatures({ checkout, server, add }) {
   for (const op of ['schedule', 'emit']) cell(op, [SMALL, TEXT]);
   const dramatiq = sidesOf('python', 'Dramatiq');
   const django = (op, widths, before) =>
-    add(`django ${op}`, [MEDIUM], widths, { ...LOADS[op], op: `django_${op}`, before, prefix: 'django.' }, dramatiq);
+    add(
+      `django ${op}`,
+      [MEDIUM],
+      widths,
+      { ...LOADS[op], op: `django_${op}`, before, prefix: 'django.' },
+      dramatiq,
+    );
   django('enqueue', [8, 1], ['django_open']);
   django('work', [8], ['django_open', 'django_enqueue']);
 }

@@ -9,7 +9,10 @@ export const MARKER = 'ord_81';
 export const SHAPES = {
   '30B': { value: JSON.stringify({ id: MARKER, state: 'paid' }), stored: 200_000 },
   '1.5KB': { value: orderOf(16), stored: 40_000 },
-  '6KB-ja': { value: JSON.stringify({ id: MARKER, text: '吾輩は猫である。名前はまだ無い。\n'.repeat(120) }), stored: 10_000 },
+  '6KB-ja': {
+    value: JSON.stringify({ id: MARKER, text: '吾輩は猫である。名前はまだ無い。\n'.repeat(120) }),
+    stored: 10_000,
+  },
   '200KB': { value: orderOf(2100), stored: 300 },
 };
 export const [SMALL, MEDIUM, TEXT, LARGE] = Object.keys(SHAPES);
@@ -51,4 +54,3 @@ function orderOf(itemCount) {
     items: Array.from({ length: itemCount }, itemOf),
   });
 }
-

@@ -28,7 +28,7 @@ async function warmUp(side, roundSeconds) {
   if (load.count !== undefined) return measureRun(side);
   const countMax = Math.min(RUN_RECORDS_MAX, Math.ceil(RUN_BYTES_MAX / load.size));
   load.count = Math.min(countMax, 20 * load.width);
-  for (let total = 0; total < 0.7 * roundSeconds; ) {
+  for (let total = 0; total < 0.7 * roundSeconds;) {
     const { seconds } = await measureRun(side);
     total += seconds;
     load.count = Math.min(countMax, Math.ceil(load.count * Math.min(8, roundSeconds / seconds)));

@@ -23,6 +23,7 @@ import { type DiskStats, measureDisk } from './disk.ts';
 import type { Limits } from './meter.ts';
 import { describeDisk, describeServer } from './report.ts';
 import { ServerBench, type ServerStats } from './server.ts';
+import { writeWarning } from '../output/stdout.ts';
 
 const RECORD_SIZE_DEFAULT = 100;
 const STEP_MS_DEFAULT = 1_000;
@@ -145,7 +146,7 @@ async function diskStats(values: OptionValues, limits: Limits): Promise<DiskStat
     const reason = message.replace(/^\w+: /, '').split(',')[0];
     const failure = `cannot measure the disk of ${dir}: ${reason}; name a writable folder with --dir`;
     if (values['dir'] !== undefined || values['disk-only'] === true) throw new CliError(failure);
-    process.stderr.write(`sidelog: warning: ${failure}\n`);
+    writeWarning(failure);
     return null;
   }
 }

@@ -3,6 +3,7 @@ import { type Client, ErrorCode, type ReadFrom, SidelogError } from '../../clien
 import { CliError, Exit } from '../command.ts';
 import type { Format } from '../consume/lines.ts';
 import { isCompacted } from './describe.ts';
+import { writeWarning } from '../output/stdout.ts';
 
 interface Read {
   readonly log: string;
@@ -17,7 +18,7 @@ export function warningOfCopies(format: Format): Format {
     if (record.copy === true && !hasWarned) {
       hasWarned = true;
       const problem = `record ${record.offset} is a copy that compaction made, and others may follow`;
-      process.stderr.write(`sidelog: warning: ${problem}; --json or {copy} in --template marks them\n`);
+      writeWarning(`${problem}; --json or {copy} in --template marks them`);
     }
     format(w, record);
   };

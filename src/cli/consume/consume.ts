@@ -23,7 +23,7 @@ import { ReaderPosition } from './reader-position.ts';
 import { Readers } from './readers.ts';
 import { isReversed, Shortfall } from './shortfall.ts';
 import { findStart } from './start.ts';
-import { isStdoutGone, outputTaken } from '../output/stdout.ts';
+import { isStdoutGone, outputTaken, writeWarning } from '../output/stdout.ts';
 import { compileTemplate, forTerminal, ownHeaders, TEMPLATE_HELP } from './template.ts';
 import { explainOffset, resolveUntil, timeAdvice, type Until } from './unix-times.ts';
 import { Progress } from '../output/terminal.ts';
@@ -219,7 +219,7 @@ async function withBounds(client: Client, asked: AskedPlan, times: (number | und
   const bounded = { ...plan, from, untilOffset: until.offset ?? Infinity, untilMs };
   if (isReversed(bounded)) {
     const start = since === undefined ? '--from' : '--since';
-    process.stderr.write(`sidelog: warning: --until lies before ${start}, so no record matches; swap them\n`);
+    writeWarning(`--until lies before ${start}, so no record matches; swap them`);
   }
   return bounded;
 }

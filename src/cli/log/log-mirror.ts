@@ -7,6 +7,7 @@ import { MIRROR_ROLE } from '../../wire/operations/mirrors.ts';
 import { counted, printResult } from '../output/output.ts';
 import type { LogCommand } from './log.ts';
 import { WAIT } from './log-wait.ts';
+import { writeWarning } from '../output/stdout.ts';
 
 const PROMOTE: LogCommand = {
   name: 'log promote',
@@ -25,7 +26,7 @@ const PROMOTE: LogCommand = {
         promotes: 1,
         wantsReport: true,
       });
-      for (const warning of warnings) process.stderr.write(`sidelog: warning: ${warning}\n`);
+      for (const warning of warnings) writeWarning(warning);
       const copied =
         sourceOffset === undefined
           ? []

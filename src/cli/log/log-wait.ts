@@ -11,6 +11,7 @@ import { printResult } from '../output/output.ts';
 import { printable } from '../../text/printable.ts';
 import { fetchPage } from '../page.ts';
 import type { LogCommand } from './log.ts';
+import { writeWarning } from '../output/stdout.ts';
 
 const PAUSE_MS = 100;
 /** A longer wait tells its reason on stderr. */
@@ -33,7 +34,7 @@ export const WAIT: LogCommand = {
     const timeoutMs = parsedOption(values, 'timeout', parseDuration) ?? Infinity;
     return async (client) => {
       const { warnings, sourceOffset } = await waitFor(client, values, log!, timeoutMs);
-      for (const warning of warnings) process.stderr.write(`sidelog: warning: ${printable(warning)}\n`);
+      for (const warning of warnings) writeWarning(warning);
       printResult(values, { log, sourceOffset, warnings }, `Mirror "${log}" has caught up with its source.`);
     };
   },

@@ -18,7 +18,7 @@ import { describeRetention, firstOf } from './retention-effect.ts';
 import { checkName, offsetWithin, placeOperand } from '../operands.ts';
 import { counted, JSON_OPTION, printResult, wantsJson } from '../output/output.ts';
 import { fetchPage } from '../page.ts';
-import { printJson, writeStdout } from '../output/stdout.ts';
+import { printJson, writeStdout, writeWarning } from '../output/stdout.ts';
 import { formatTable } from '../output/terminal.ts';
 import { consumerTable, findConsumerGroups } from '../topics/consumers.ts';
 import {
@@ -289,7 +289,7 @@ function describeBuffer(log: string, { bytes, budgetBytes, dropRead }: BufferPag
 /** Replaces Node's format, which adds a process id and advice about stack traces. */
 function printLibraryWarnings(): void {
   process.removeAllListeners('warning');
-  process.on('warning', ({ message }) => process.stderr.write(`sidelog: warning: ${message}\n`));
+  process.on('warning', ({ message }) => writeWarning(message));
 }
 
 /** A log gets no more replicas than there are nodes. */

@@ -31,7 +31,7 @@ import { isBucketUrl } from '../bucket/commands.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { counted, JSON_OPTION, printResult } from '../output/output.ts';
-import { writeStderr } from '../output/stdout.ts';
+import { writeStderr, writeWarning } from '../output/stdout.ts';
 import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId } from './data-directory.ts';
 import {
   alternativeTo, CATALOG, FORMAT, FORMAT_WITH_VERSION, type Manifest, MANIFEST, MANIFEST_SIZE_MAX, readManifest,
@@ -82,7 +82,7 @@ async function backup({ values, operands: [folder] }: CommandInput): Promise<Exi
   const records = made.logs.reduce((sum, { logStart, nextOffset }) => sum + nextOffset - logStart, 0);
   const copied = `${counted(made.logs.length, 'log')} with ${counted(records, 'record')}`;
   printResult(values, made, `Copied ${copied} to ${folder}.`, ...made.faults.map(missing));
-  for (const warning of made.warnings ?? []) process.stderr.write(`sidelog: warning: ${warning}\n`);
+  for (const warning of made.warnings ?? []) writeWarning(warning);
   if (made.faults.length > 0) throw new CliError(`the backup is not whole: ${made.stale ?? made.faults[0]}; ${advice}`);
   if (made.stale !== undefined) throw new CliError(`the backup may lack acknowledged records: ${made.stale}; ${advice}`);
   return Exit.ok;
@@ -175,7 +175,7 @@ async function restore({ values, operands: folders }: CommandInput): Promise<Exi
   const fill = (target: Disk): ReturnType<typeof writeRestored> => writeRestored(backups, target, values['accept-loss'] === true);
   const { restored, faults, warnings, effects } = await fillNew('restore', dataDirOf(values), sources, fill);
   const stale = manifests.flatMap((one, i) => (one.stale === undefined ? [] : `${folders[i]} may lack acknowledged records: ${one.stale}`));
-  for (const warning of [...stale, ...warnings]) writeStderr(`sidelog: warning: ${warning}\n`);
+  for (const warning of [...stale, ...warnings]) writeWarning(warning);
   const done = `Restored ${counted(restored.length, 'log')} as of ${time} into ${dataDirOf(values)}.`;
   const accepted = effects.map((line) => `ACCEPTED ${line}`);
   printResult(values, { restored, time, faults, accepted: effects }, done, ...faults.map(missing), ...accepted);

@@ -17,7 +17,7 @@ import { printable } from '../../text/printable.ts';
 import { tryOr } from '../../wire/errors.ts';
 import { CliError, Exit } from '../command.ts';
 import type { OptionSpec, OptionValues } from '../command.ts';
-import { writeStderr } from '../output/stdout.ts';
+import { writeWarning } from '../output/stdout.ts';
 
 export const DATA_DIR_OPTION: OptionSpec = { type: 'string', hint: 'DIR', help: 'the data directory (default ./data)' };
 
@@ -87,7 +87,7 @@ function warnOfFileOfRoot(path: string, owner: Owner): void {
   const file = findFileOfRoot(path, owner);
   if (file === null) return;
   const problem = `${printable(file)} belongs to root, so a server that runs as user ${owner.uid} cannot use it`;
-  writeStderr(`sidelog: warning: ${problem}: give the data directory to that user (chown -R ${owner.uid}:${owner.gid})\n`);
+  writeWarning(`${problem}: give the data directory to that user (chown -R ${owner.uid}:${owner.gid})`);
 }
 
 /** Of a node, a cluster or a log. */

@@ -21,7 +21,7 @@ import { CliError, Exit } from '../command.ts';
 import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { DATA_DIR_OPTION, dataDirOf, withDataDirectory } from './data-directory.ts';
 import { alternativeTo, MANIFEST, type Manifest, readManifest } from './manifest.ts';
-import { isStdoutGone, printJson, writeStderr, writeStdout } from '../output/stdout.ts';
+import { isStdoutGone, printJson, writeStdout, writeWarning } from '../output/stdout.ts';
 import { Progress } from '../output/terminal.ts';
 import { faultsOfBackup } from './verify-backup.ts';
 import type { DirectoryBucket } from './verify-bucket.ts';
@@ -78,7 +78,7 @@ async function verifyBackup(values: OptionValues): Promise<ExitCode> {
     throw new CliError(`${path} is a backup, which verify does not change: ${advice}`, Exit.usage);
   }
   const manifest = readManifest(path);
-  if (manifest.stale !== undefined) writeStderr(`sidelog: warning: ${path} may lack acknowledged records: ${manifest.stale}\n`);
+  if (manifest.stale !== undefined) writeWarning(`${path} may lack acknowledged records: ${manifest.stale}`);
   return verify(new NodeDisk(path, 'heap'), values, null, manifest).catch((error: unknown) => {
     throw error instanceof DiskError ? new CliError(`--data-dir ${path}: ${messageOf(error)}`) : error;
   });

@@ -79,6 +79,10 @@ export function writeStderr(text: string): void {
   process.stderr.write(printableLines(text));
 }
 
+export function writeWarning(text: string): void {
+  writeStderr(`sidelog: warning: ${text}\n`);
+}
+
 /** One JSON line. */
 export function printJson(value: unknown): void {
   void writeStdout(`${JSON.stringify(value)}\n`);

@@ -2,7 +2,7 @@
 import type { Client } from '../../client/client.ts';
 import { partitionsOf } from '../../client/partitions.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { writeStderr } from '../output/stdout.ts';
+import { writeWarning } from '../output/stdout.ts';
 
 const PARTITIONS_AT_ONCE = 16;
 
@@ -27,7 +27,7 @@ export async function mapPartitions<Result>(
       return [await step(one)];
     } catch (error) {
       if (one.partition === null || !hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-      writeStderr(`sidelog: warning: the partition ${one.log} is offline, and is left out\n`);
+      writeWarning(`the partition ${one.log} is offline, and is left out`);
       return [];
     }
   };

@@ -7,7 +7,8 @@ import { offsetWithin, placeOperand } from '../operands.ts';
 import { JSON_OPTION, printResult, wantsJson } from '../output/output.ts';
 import { listPositions } from './list.ts';
 import { seekCommand } from './seek.ts';
-import { warn, warningsOfPut } from './warnings.ts';
+import { warningsOfPut } from './warnings.ts';
+import { writeWarning } from '../output/stdout.ts';
 
 export const positionCommands: readonly Command[] = [
   {
@@ -57,7 +58,7 @@ export const positionCommands: readonly Command[] = [
         const deleted = isAbsent ? 'does not exist, so nothing was deleted' : 'is deleted';
         const state = offset === null ? deleted : `is now at offset ${offset}`;
         printResult(values, { log, name, offset }, `Position "${name}" of log "${log}" ${state}.`);
-        warnings.forEach(warn);
+        warnings.forEach(writeWarning);
         return Exit.ok;
       });
     },

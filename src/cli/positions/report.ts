@@ -1,9 +1,8 @@
 // The output of `sidelog position seek`: a row for each partition on stdout, and warnings and the undo command on stderr.
 import type { OptionValues } from '../command.ts';
 import { type Columns, counted, printRows } from '../output/output.ts';
-import { writeStderr } from '../output/stdout.ts';
+import { writeStderr, writeWarning } from '../output/stdout.ts';
 import type { Move, Seek } from './plan.ts';
-import { warn } from './warnings.ts';
 
 /** The number of partitions that a warning names. */
 const NAMES_SHOWN_MAX = 6;
@@ -59,7 +58,7 @@ export function warnOfRange(seek: Seek, moves: readonly Move[], nowMs: number): 
   const { timeMs, target, name, isKafka, isCompacted } = seek;
   const warnOf = (applies: (move: Move) => boolean, describe: (names: string) => string): void => {
     const affected = moves.filter(applies);
-    if (affected.length > 0) warn(describe(namesOf(affected)));
+    if (affected.length > 0) writeWarning(describe(namesOf(affected)));
   };
   warnOf(
     ({ offset, logStart }) => timeMs !== undefined && logStart > 0 && offset === logStart,
@@ -79,7 +78,7 @@ export function warnOfRange(seek: Seek, moves: readonly Move[], nowMs: number): 
     (names) => `Kafka's clients see other offsets in ${names}: if "${name}" is a Kafka group, add --kafka`,
   );
   if (timeMs !== undefined && timeMs > nowMs)
-    warn(`${new Date(timeMs).toISOString()} is in the future, so the position is at the current end`);
+    writeWarning(`${new Date(timeMs).toISOString()} is in the future, so the position is at the current end`);
   if (isCompacted && timeMs !== undefined)
-    warn('the log is compacted, so a replay omits the values that compaction has removed');
+    writeWarning('the log is compacted, so a replay omits the values that compaction has removed');
 }

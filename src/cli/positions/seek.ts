@@ -9,14 +9,14 @@ import { resolveMoments } from '../consume/moment.ts';
 import { Interrupt } from '../interrupt.ts';
 import { confirm } from '../log/log.ts';
 import { JSON_OPTION } from '../output/output.ts';
-import { writeStderr } from '../output/stdout.ts';
+import { writeStderr, writeWarning } from '../output/stdout.ts';
 import { listConsumerGroups } from '../topics/consumers.ts';
 import { applyMove, type Failure } from './apply.ts';
 import { findPartitions, mapPartitions, type Partition } from './partitions.ts';
 import { type Move, planMove, type Seek } from './plan.ts';
 import { namesOf, type Outcome, printOutcomes, printUndo, warnOfRange } from './report.ts';
 import { parseTarget, type Target } from './target.ts';
-import { describeNewName, describeRunning, warn } from './warnings.ts';
+import { describeNewName, describeRunning } from './warnings.ts';
 
 export const seekCommand: Command = {
   name: 'position seek',
@@ -61,7 +61,7 @@ async function seek(client: Client, input: CommandInput, target: Target): Promis
       ? new CliError(`nothing was moved: ${error.message}`, error.exitCode)
       : error;
   });
-  if (values['dry-run'] === true || values['yes'] === true) plan.risks.forEach(warn);
+  if (values['dry-run'] === true || values['yes'] === true) plan.risks.forEach(writeWarning);
   if (values['dry-run'] === true) {
     const outcomes = plan.moves.map((move): Outcome => ({ ...move, result: 'dry run' }));
     printOutcomes(values, name, outcomes);
@@ -111,13 +111,13 @@ async function makePlan(
   if (group === undefined && moves.every(({ previous, deletesSoft }) => previous === null && !deletesSoft)) {
     const others = groups.map((one) => one.group);
     const isCreated = moves.some(({ offset }) => offset !== null);
-    warn(
+    writeWarning(
       isCreated
         ? describeNewName(log, name, others)
         : `"${log}" has no position "${name}"${didYouMean(name, others)}`,
     );
     if (isCreated && dropRead)
-      warn('with --drop-read, a position that no consumer advances keeps all later records');
+      writeWarning('with --drop-read, a position that no consumer advances keeps all later records');
   }
   warnOfRange(seek, moves, nowMs);
   const releasing = dropRead ? moves.filter(releasesRecords) : [];

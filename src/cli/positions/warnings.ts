@@ -4,12 +4,7 @@ import { SidelogError } from '../../client/client.ts';
 import { didYouMean } from '../../text/nearest.ts';
 import type { OptionValues } from '../command.ts';
 import { counted } from '../output/output.ts';
-import { writeStderr } from '../output/stdout.ts';
 import { type ConsumerGroup, tryListConsumerGroups } from '../topics/consumers.ts';
-
-export function warn(text: string): void {
-  writeStderr(`sidelog: warning: ${text}\n`);
-}
 
 /** Returns null for a group without members. */
 export function describeRunning(group: ConsumerGroup | undefined): string | null {

@@ -24,7 +24,7 @@ import { idempotencyKeyOption, ONCE_ADVICE, type OncePlan, produceOnce } from '.
 import { StreamProducer } from './stream-producer.ts';
 import { parseJsonRecord } from '../record-json.ts';
 import { ResumedInput, resumingProducer, tellUnfinished } from './resumed-input.ts';
-import { checkStdout, outputTaken } from '../output/stdout.ts';
+import { checkStdout, outputTaken, writeWarning } from '../output/stdout.ts';
 import { Progress } from '../output/terminal.ts';
 import { isServerSilent, NO_ANSWER, whyUndelivered } from './undelivered.ts';
 
@@ -208,7 +208,7 @@ function warningOfFormatting(): ProducePlan['parse'] {
       hasWarned = true;
       const remedy = found === NOT_UTF8 ? 'convert text to UTF-8 first' : '--input text removes such formatting';
       const advice = `${remedy}, --input lines keeps it without this warning`;
-      process.stderr.write(`sidelog: warning: line ${number} ${found}, and is stored so; ${advice}\n`);
+      writeWarning(`line ${number} ${found}, and is stored so; ${advice}`);
     }
     return { value: line };
   };
@@ -220,7 +220,7 @@ function warningOfEncoding(): ProducePlan['parse'] {
   return (line, number) => {
     if (!hasWarned && !isUtf8(line)) {
       hasWarned = true;
-      process.stderr.write(`sidelog: warning: line ${number} ${NOT_UTF8}, and is stored unchanged\n`);
+      writeWarning(`line ${number} ${NOT_UTF8}, and is stored unchanged`);
     }
     return { value: line };
   };

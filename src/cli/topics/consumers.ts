@@ -2,7 +2,7 @@
 import type { ConsumerGroup } from '../../http/logs/consumer-groups.ts';
 import { CliError, type OptionValues } from '../command.ts';
 import { connectOptions } from '../connection.ts';
-import { writeStderr } from '../output/stdout.ts';
+import { writeWarning } from '../output/stdout.ts';
 import { formatTable } from '../output/terminal.ts';
 import { fetchPage, hasStatus } from '../page.ts';
 
@@ -36,7 +36,7 @@ export async function tryListConsumerGroups(
     return await listConsumerGroups(values, log);
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
-    writeStderr(`sidelog: warning: the consumer groups of "${log}" cannot be listed: ${error.message}\n`);
+    writeWarning(`the consumer groups of "${log}" cannot be listed: ${error.message}`);
     return null;
   }
 }

@@ -6,7 +6,7 @@ import { TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import { PARTITIONS_MAX } from '../../wire/partitions.ts';
 import { CliError, type OptionValues } from '../command.ts';
 import { connectOptions, parsedOption } from '../connection.ts';
-import { writeStderr } from '../output/stdout.ts';
+import { writeWarning } from '../output/stdout.ts';
 import { fetchPage } from '../page.ts';
 
 /** The server responds after at most two steps, each of which has its own timeout. */
@@ -63,7 +63,7 @@ export async function changeTopic(
   const options = { ...connectOptions(values), timeoutMs: CHANGE_TIMEOUT_MS };
   const body = JSON.stringify(fields);
   const changed = await fetchPage<ChangedTopic>(options, `/v1/logs/${log}`, 'replicas', method, body);
-  if (changed.warning !== undefined) writeStderr(`sidelog: warning: ${changed.warning}\n`);
+  if (changed.warning !== undefined) writeWarning(changed.warning);
   return changed;
 }
 
