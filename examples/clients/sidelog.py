@@ -1269,7 +1269,7 @@ def decode_batch(batch: bytes) -> list[Record]:
     return decode_run(batch, 0)[0]
 
 
-def decode_readable_run(page: bytes, at: int) -> tuple[list[Record], int]:
+def decode_readable_records(page: bytes, at: int = 0) -> tuple[list[Record], int]:
     """Like `decode_run`, but a record that the server cannot read either becomes one without a key."""
     try:
         return decode_run(page, at)
@@ -5605,7 +5605,7 @@ class TableState:
     def _decode_run(self) -> None:
         """Decodes one run at a time, because a page of compressed batches can be far larger unpacked."""
         try:
-            records, end = decode_readable_run(self._batches, self._at)
+            records, end = decode_readable_records(self._batches, self._at)
         except DamagedBatch as cause:
             self._batches = b""  # the next call fetches the batch again
             raise DamagedBatch(cause.code, f"the batch of offset {self._offset}: {cause}") from cause

@@ -211,7 +211,7 @@ def test_only_the_records_that_the_server_cannot_read_are_skipped(client):
     damaged = records.encode_batch([valid], 0, 0, 0)[:-1] + b"2"
     for batch in (packed_batch(2, 2 * len(valid), members), damaged):
         with pytest.raises(sidelog.DamagedBatch):
-            records.decode_readable_run(batch, 0)
+            records.decode_readable_records(batch)
 
 
 async def test_after_a_pass_copies_are_marked_and_an_overtaken_reader_resets(client, log):

@@ -255,7 +255,7 @@ def decode_batch(batch: bytes) -> list[Record]:
     return decode_run(batch, 0)[0]
 
 
-def decode_readable_run(page: bytes, at: int) -> tuple[list[Record], int]:
+def decode_readable_records(page: bytes, at: int = 0) -> tuple[list[Record], int]:
     """Like `decode_run`, but a record that the server cannot read either becomes one without a key."""
     try:
         return decode_run(page, at)

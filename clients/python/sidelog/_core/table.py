@@ -15,7 +15,7 @@ from .compaction import compaction_request, table_kind_request
 from .errors import Code, DamagedBatch, Refused, refusal, violation
 from .identity import pin_of_uid, uid_of_pin
 from .read import ReadAhead, follow_page, range_request
-from .records import BatchHeader, Record, decode_readable_run
+from .records import BatchHeader, Record, decode_readable_records
 from .request import Operation, send
 from .routing import Router
 from .wire import NO_EXT, U64_MAX
@@ -205,7 +205,7 @@ class TableState:
     def _decode_run(self) -> None:
         """Decodes one run at a time, because a page of compressed batches can be far larger unpacked."""
         try:
-            records, end = decode_readable_run(self._batches, self._at)
+            records, end = decode_readable_records(self._batches, self._at)
         except DamagedBatch as cause:
             self._batches = b""  # the next call fetches the batch again
             raise DamagedBatch(cause.code, f"the batch of offset {self._offset}: {cause}") from cause
