@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -12,15 +13,20 @@ import (
 	"sidelog"
 )
 
-// pausableProxy forwards one connection to a server. It reads no requests while the gate is locked.
+// pausableProxy forwards one connection to a server. It reads no requests while the gate is locked. It listens
+// on a Unix socket, because the buffers of a TCP socket would absorb all of the client's frames.
 func pausableProxy(t *testing.T, address string, gate *sync.Mutex) *sidelog.Client {
-	listener := listen(t)
+	folder, err := os.MkdirTemp("", "proxy") // The path of t.TempDir can be too long for a socket.
+	must(t, err)
+	t.Cleanup(func() { os.RemoveAll(folder) })
+	listener, err := net.Listen("unix", folder+"/socket")
+	must(t, err)
+	t.Cleanup(func() { listener.Close() })
 	go func() {
 		client, err := listener.Accept()
 		if err != nil {
 			return
 		}
-		client.(*net.TCPConn).SetReadBuffer(64 << 10)
 		server, err := net.Dial("tcp", address)
 		if err != nil {
 			return
@@ -32,7 +38,7 @@ func pausableProxy(t *testing.T, address string, gate *sync.Mutex) *sidelog.Clie
 			return true
 		})
 	}()
-	return connect(t, &sidelog.Client{Addresses: []string{listener.Addr().String()}})
+	return connect(t, &sidelog.Client{Addresses: []string{"unix:" + listener.Addr().String()}})
 }
 
 func readAll(t *testing.T, client *sidelog.Client, log string, each func(sidelog.Record)) {
