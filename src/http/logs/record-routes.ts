@@ -24,7 +24,14 @@ import { itemsOf, jsonOf } from '../json-body.ts';
 import { afterByteOrderMark, batchOf, linesOf } from '../new-batch.ts';
 import type { RecordSource } from '../new-batch.ts';
 import { recordOf } from '../record-json.ts';
-import { DUE_QUERY, dueInQuery, hasDueHeader, refuseDueTime, scheduleRecords } from '../schedules/add.ts';
+import {
+  DEBOUNCE_QUERY,
+  DUE_QUERY,
+  dueInQuery,
+  hasDueHeader,
+  refuseDueTime,
+  scheduleRecords,
+} from '../schedules/add.ts';
 import { mediaTypeOf } from '../streams/stream-format.ts';
 import { noteOf, traceOf } from '../streams/stream-headers.ts';
 import { formatUid } from '../streams/stream-offset.ts';
@@ -79,6 +86,7 @@ export const APPEND_QUERY = {
   ...CONDITION_QUERY,
   ...DUE_QUERY,
   logUid: LOG_UID,
+  ...DEBOUNCE_QUERY,
 };
 
 /** Content types that are parsed as JSON. `curl -d` sends the form type by default. */

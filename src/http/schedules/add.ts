@@ -35,7 +35,7 @@ const REPLACE = oneOf(
 
 export const DEBOUNCE_QUERY = {
   debounce: text(
-    'With after: replaces the record that has this debounce key, the same record key and the same task header, unless it is due.',
+    'With after: replaces the record with the same debounce key, record key and task header, unless it is due.',
     /^[\s\S]{1,256}$/,
     'a key of 1 to 256 characters',
     (key) => storedKeyOf(Buffer.from(key)),
@@ -46,7 +46,7 @@ export const DEBOUNCE_QUERY = {
   ),
 };
 
-export const DUE_QUERY = { at: AT, after: AFTER, replace: REPLACE, ...DEBOUNCE_QUERY };
+export const DUE_QUERY = { at: AT, after: AFTER, replace: REPLACE };
 
 type Due = DueTime & { readonly replace?: boolean; readonly debounce?: DebounceFields };
 
