@@ -163,6 +163,11 @@ test('a cause omits stack frames and ids, and keeps status codes and names', () 
     'order 404 not found': 'order # not found',
     'the command exited with 2': 'the command exited with 2',
     'the endpoint responded with 500': 'the endpoint responded with 500',
+    '550 <jörg.o+x@mail.example.org>: no such user': '# <#>: no such user',
+    "Server error '503 Service Unavailable' for url 'https://a.example/x?y=z'":
+      "Server error '503 Service Unavailable' for url '#'",
+    'connect ECONNREFUSED 10.0.0.7:25, [fe80::ab]:25': 'connect ECONNREFUSED #, #',
+    'getaddrinfo ENOTFOUND mx.example.org': 'getaddrinfo ENOTFOUND #',
     '': 'it was given up',
   };
   for (const [error, cause] of Object.entries(causes))
