@@ -104,6 +104,7 @@ export class LogGroups implements LeaderTask {
       this.#statsAtMs = nowMs + STATS_EVERY_MS;
       for (const { stats, dispatcher } of this.#groups.values()) {
         void stats.refresh();
+        if (this.leader.leads) stats.checkDemand();
         dispatcher.forgetSilentWorkers();
         if (this.leader.leads) dispatcher.letters.hold.tick();
         if (this.leader.mayStage) dispatcher.waitingLetters.expiry.tick();

@@ -115,6 +115,19 @@ export class GroupStats {
     return reads.every((read) => read === null) ? null : Promise.all(reads);
   }
 
+  /**
+   * Returns true if a job needs a worker. Otherwise it restarts the time without a worker, because a job that is
+   * retried or becomes due is older than its wait.
+   */
+  checkDemand(): boolean {
+    const { group, schedule, roster } = this.#dispatcher;
+    const notReady = schedule.slots.delays.size + group.counts[RowState.DYING]!;
+    const hasDemand =
+      !group.config.controls.paused && group.backlog(this.#leader.replica.overlay.nextOffset) > notReady;
+    if (!hasDemand) roster.attendedMs = this.#leader.nowMs;
+    return hasDemand;
+  }
+
   /** Returns the stats without reading any record. */
   info(): GroupDetails {
     const { group, schedule, roster, waitingClaims } = this.#dispatcher;
@@ -128,8 +141,7 @@ export class GroupStats {
     const backlog = group.backlog(replica.overlay.nextOffset);
     const oldestAgeMs = backlog > 0 ? this.#oldest.ms : 0;
     const workerCount = this.#dispatcher.workerIds().size;
-    const isUnattended =
-      workerCount === 0 && !controls.paused && !this.#isDeadLetterQueue && backlog > delayed + dying;
+    const isUnattended = this.checkDemand() && workerCount === 0 && !this.#isDeadLetterQueue;
     const [blocked, blockedReason] = obstacleOf(this.#leader, this.#dispatcher) ?? [
       Blocked.NO,
       this.#stuckMessage(),

@@ -44,7 +44,7 @@ interface SeenWorker {
 }
 
 export class Roster {
-  /** When the group last had a worker or, if it has had none, when this leader started tracking. */
+  /** When the group last had a worker or needed none, or else when this leader started tracking. */
   attendedMs: number;
   /** The known workers, least recently seen first. */
   readonly #seen = new Map<number, SeenWorker>();

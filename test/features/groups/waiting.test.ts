@@ -186,4 +186,16 @@ test('a group lists its workers, and tells for how long its jobs have had none',
   assert.is(shown().unattendedMs, 0);
 });
 
+test('the time without a worker starts when a dead job is retried', async () => {
+  const { world, worker } = await withGroup({}, ['a']);
+  const ops = new Operator(world);
+  await worker.settle(await worker.claim(1), Settle.DEAD);
+  await worker.hangUp();
+  await world.advance(180_000);
+  await ops.do('changeJob', { offset: 0 }, JobAction.RETRY);
+  await world.advance(2_000);
+  const { unattendedMs } = await ops.do('describe');
+  assert.ok(unattendedMs >= 2_000 && unattendedMs <= 4_000, `${unattendedMs}`);
+});
+
 test.run();
