@@ -147,7 +147,9 @@ function weaknessOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Fi
   });
   const down = needed.find(({ isAlive }) => !isAlive);
   if (down !== undefined) {
-    const problem = `${down.node} has been down for ${span(sight.silentMs(down.nodeId))}`;
+    const downMs = sight.downMs?.(down.nodeId);
+    const time = `${downMs === null ? 'at least ' : ''}${span(downMs ?? sight.silentMs(down.nodeId))}`;
+    const problem = `${down.node} has been down for ${time}`;
     return { problem, remedy: replacement(catalog, sight, judged, down) };
   }
   const faulty = needed.find((one) => (hasLastingDamage(one) ? one.disk !== undefined : one.fault !== ''));

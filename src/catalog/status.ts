@@ -60,6 +60,11 @@ export interface StatusSight {
   /** For how long a node has been silent, and after which silence it is replaced (`Planner`). */
   silentMs(nodeId: Id): number;
   patienceMs(nodeId: Id): number;
+  /**
+   * The time since any node heard from a node that is down. Unlike `silentMs`, it does not restart with a new leader of
+   * the catalog. Null if no node has heard from it since its own startup.
+   */
+  downMs?(nodeId: Id): number | null;
 }
 
 export interface ReplicaStatus {

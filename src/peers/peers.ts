@@ -92,6 +92,8 @@ export interface PeerView {
   readonly freeBytes: number | null;
   /** Its wall clock less this node's, in ms, with the time that the beat was under way; null while it is not heard. */
   readonly clockAheadMs: number | null;
+  /** The time since this node last heard from it. Absent if it is alive, or was never heard. */
+  readonly unheardMs?: number;
   /** Why this node cannot connect to it; '' = it can, or has not tried yet. */
   readonly unreachable?: string;
   /** That attempt ended with a refused handshake. */
@@ -327,7 +329,9 @@ export class Peers implements Transport {
       const clockAheadMs = this.#isHeard(peer) ? peer.clockAheadMs : null;
       const unreachable = peer.isDialed ? '' : peer.failure;
       const wasRefused = unreachable !== '' && peer.wasRefused;
-      return { nodeId, node: name, address, alive, leads, freeBytes, clockAheadMs, unreachable, ...(wasRefused && { wasRefused }) };
+      const unheard = !alive && peer.heardMs > -Infinity && { unheardMs: Math.floor(this.#nowMs - peer.heardMs) };
+      const optional = { ...(wasRefused && { wasRefused }), ...unheard };
+      return { nodeId, node: name, address, alive, leads, freeBytes, clockAheadMs, unreachable, ...optional };
     });
   }
 

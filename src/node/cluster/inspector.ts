@@ -46,6 +46,8 @@ export interface NodeReport {
   readonly logs: readonly LedLog[];
   /** Null unless the reporting node leads the catalog. */
   readonly silences: Silences | null;
+  /** For each node that is down, the time since the reporting node last heard from it, if it ever has. */
+  readonly unheardMs?: Readonly<Record<Id, number | undefined>>;
   readonly faults?: readonly ReplicaFault[];
   readonly ends?: readonly ReplicaEnd[];
   readonly disk?: FullDisk | null;
@@ -146,6 +148,7 @@ export class Inspector {
     return {
       logs: replicas.slots().flatMap((slot) => this.#led(slot) ?? []),
       silences: silences(),
+      unheardMs: Object.fromEntries(peers.list().map(({ nodeId, unheardMs }) => [nodeId, unheardMs])),
       faults: this.#faults(),
       ends: replicas.slots().flatMap((slot) => endOf(slot) ?? []),
       disk: full ? { reason, isExhausted } : null,

@@ -46,6 +46,7 @@ const isEnd = record({
 const isReport = record({
   logs: listOf(isLedLog),
   silences: optional(mapOf(record({ silentMs: isNumber, patienceMs: optional(isNumber) }))),
+  unheardMs: optional(mapOf(optional(isNumber))),
   faults: optional(listOf(isFault)),
   ends: optional(listOf(isEnd)),
   disk: optional(record({ reason: text })),

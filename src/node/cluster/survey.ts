@@ -60,11 +60,15 @@ export async function survey({ own, peers, context }: ClusterParts, inspector: I
   const silences = [...answers.values()].find((answer) => answer.silences !== null)?.silences ?? {};
   const silentMs = (id: Id): number => silences[id]?.silentMs ?? 0;
   const patienceMs = (id: Id): number => silences[id]?.patienceMs ?? Infinity;
+  const downMs = (id: Id): number | null => {
+    const known = [...answers.values()].flatMap(({ unheardMs }) => unheardMs?.[id] ?? []);
+    return known.length === 0 ? null : Math.max(silentMs(id), Math.min(...known));
+  };
   return {
     catalog,
     answers,
     figures,
-    sight: { health, reports, faults, ends, fullDisks, silentMs, patienceMs },
+    sight: { health, reports, faults, ends, fullDisks, silentMs, patienceMs, downMs },
   };
 }
 
