@@ -9,6 +9,7 @@ import type {
   OpenRecord,
   WorkerDescription,
 } from '../../client/client.ts';
+import { type EmittedValue, omissionOf } from '../../wire/groups/task-output.ts';
 import type { StepSummary } from '../../wire/groups/task-steps.ts';
 import { exactDuration } from '../../text/units.ts';
 import type { Columns } from '../output/output.ts';
@@ -218,6 +219,17 @@ function describeSteps({ steps = [], stepsTruncated }: JobDetails): string {
   return stepsTruncated ? `${table}Further steps are not shown.\n` : table;
 }
 
+const OUTPUT_COLUMNS: Columns<EmittedValue> = {
+  EMITTED: ({ emittedAt }) => new Date(emittedAt).toISOString(),
+  VALUE: ({ valueJson, valueTruncated }) => `${valueJson}${valueTruncated ? '…' : ''}`,
+};
+
+function describeOutput({ output, outputCount = 0, outputTruncated = false }: JobDetails): string {
+  if (output === undefined) return '';
+  const omission = omissionOf({ output, outputCount, outputTruncated });
+  return `\n${tableOf(output, OUTPUT_COLUMNS)}${omission && `${omission}\n`}`;
+}
+
 export function describeJob(log: string, group: string, job: JobStatus & JobDetails): string {
   const { offset, state, attempts, blocks, error } = job;
   const time = (ms: number | null): string | false => ms !== null && new Date(ms).toISOString();
@@ -243,7 +255,7 @@ export function describeJob(log: string, group: string, job: JobStatus & JobDeta
     ['retry with', state === 'dead' && `sidelog job retry ${names}`],
     ['not shown', job.detailsError ?? false],
   ]);
-  const text = facts + describeSteps(job);
+  const text = facts + describeSteps(job) + describeOutput(job);
   // The error is indented so that none of its lines can be mistaken for one of the fields above.
   return error === '' ? text : `${text}\nlast error:\n${error.replace(/^/gm, '  ')}\n`;
 }

@@ -1,21 +1,30 @@
-// Reads what `job show` adds to a job's status: the task and key from its record, and its stored steps. The reads
-// use the caller's permissions. If one fails, the command still shows the status.
+// Reads what `job show` adds to a job's status: the task and key from its record, its stored steps and its output.
+// The reads use the caller's permissions. If one fails, the command still shows the status.
 import { type Client, ErrorCode, type JobStatus, type LogRecord, SidelogError } from '../../client/client.ts';
 import { nullIf } from '../../wire/errors.ts';
-import { checkpointKeyOf, headerText, journalLogOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
+import {
+  checkpointKeyOf,
+  headerText,
+  journalLogOf,
+  outputKeyOf,
+  outputTypeOf,
+  TASK_GROUP,
+} from '../../wire/groups/task-format.ts';
+import { OUTPUT_PER_PAGE, type OutputList, OutputTail } from '../../wire/groups/task-output.ts';
 import { CHECKPOINTS_PER_PAGE, listSteps, type StepList } from '../../wire/groups/task-steps.ts';
 
 /** The number of bytes that are shown of a key or a task's name. */
 const SHOWN_SIZE_MAX = 1_024;
+const OUTPUT_PAGES_MAX = 100;
 
 /** A field is absent if it is unknown or does not apply. */
-export interface JobDetails extends Partial<StepList> {
+export interface JobDetails extends Partial<StepList>, Partial<OutputList> {
   readonly task?: string;
   readonly key?: string;
   /** Replaces `key` if the key is not UTF-8. */
   readonly keyBase64?: string;
   readonly keyTruncated?: true;
-  /** Why the record or the steps could not be read. */
+  /** Why the record, the steps or the output could not be read. */
   readonly detailsError?: string;
 }
 
@@ -30,10 +39,14 @@ export async function readDetails(
   let details: JobDetails = {};
   try {
     const record = await recordOf(client, log, group, job);
-    if (record === null) return details;
-    details = taskAndKeyOf(record);
+    if (record !== null) details = taskAndKeyOf(record);
     if (group !== TASK_GROUP) return details;
-    return { ...details, ...(await stepsOf(client, log, checkpointKeyOf(job.offset, record.appendTime))) };
+    if (record !== null)
+      details = {
+        ...details,
+        ...(await stepsOf(client, log, checkpointKeyOf(job.offset, record.appendTime))),
+      };
+    return { ...details, ...(await outputOf(client, log, job.offset).catch(nullIf('LOG_NOT_FOUND'))) };
   } catch (error) {
     if (!(error instanceof SidelogError)) throw error;
     return { ...details, detailsError: `${error.code}: ${error.message}` };
@@ -75,6 +88,22 @@ async function recordAt(client: Client, log: string, offset: number): Promise<Lo
   const options = { from: { offset }, maxBytes: 1, linearizable: true };
   const page = await client.fetch(log, options).catch(nullIf('OFFSET_OUT_OF_RANGE'));
   return page?.records.find((record) => record.offset === offset) ?? null;
+}
+
+/** Returns null if the job has emitted nothing. */
+async function outputOf(client: Client, queue: string, offset: number): Promise<OutputList | null> {
+  const key = outputKeyOf((await client.logs.describe(queue)).logUid, offset);
+  const list = await new OutputTail().read(async (from) => {
+    const options = { from, maxRecords: OUTPUT_PER_PAGE, linearizable: true };
+    const page = await client.fetchKey(journalLogOf(queue), key, options);
+    const records = page.records.map(({ headers, value, appendTime }) => ({
+      type: outputTypeOf(headers),
+      text: String(value),
+      appendTime,
+    }));
+    return { ...page, records };
+  }, OUTPUT_PAGES_MAX);
+  return list.outputCount > 0 || list.outputTruncated ? list : null;
 }
 
 /** Returns null if the queue has no journal log. */

@@ -42,7 +42,7 @@ export const jobCommands: readonly Command[] = [
     name: 'job show',
     operands: 'LOG GROUP OFFSET | ID',
     arity: [1, 3],
-    summary: 'show the task, key, state, steps, result and last error of one job',
+    summary: 'show the task, key, state, steps, output, result and last error of one job',
     options: {
       wait: {
         type: 'string',

@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { splitDeadHeaders } from '../../wire/dead-letter.ts';
 import { nullIf, ProtocolError } from '../../wire/errors.ts';
-import { headerText, journalLogOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
+import { HOOK_GROUP_PREFIX, headerText, journalLogOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
 import { digestOf } from '../../wire/idempotency.ts';
 import type { Client } from '../client.ts';
 import { callBack } from '../errors.ts';
@@ -37,7 +37,7 @@ function failedHooksLogOf(queue: string): string {
 
 /** Several queues can share a dead-letter log, and a task's name can be as long as a group's. */
 function groupOf(queue: string, task: string): string {
-  return `on-dead.${task.slice(0, 150)}.${digestOf(`${queue}/${task}`).toString('hex', 0, 4)}`;
+  return `${HOOK_GROUP_PREFIX}${task.slice(0, 150)}.${digestOf(`${queue}/${task}`).toString('hex', 0, 4)}`;
 }
 
 function tasksWithHooks({ tasks }: QueueDefinition): string[] {

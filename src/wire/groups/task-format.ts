@@ -3,6 +3,9 @@
 /** The group that runs the jobs of a queue. The queue's log has the queue's name. */
 export const TASK_GROUP = 'tasks';
 
+/** Begins the name of each group on a dead-letter log that runs a task's hook for dead jobs. */
+export const HOOK_GROUP_PREFIX = 'on-dead.';
+
 /** A delayed job has a random value in this header. A restore can append the job again, at another offset and time. */
 export const NONCE_HEADER = 'sidelog-task-nonce';
 
