@@ -733,7 +733,7 @@ export const AREAS = {
       'test/page/page',
       'test/page/work',
     ],
-    long: ['test/page/job-ids', 'test/page/on-call'],
+    long: ['test/page/answers', 'test/page/job-ids', 'test/page/on-call'],
     needs: ['chromium'],
   },
 
@@ -796,6 +796,7 @@ export const AREAS = {
       'test/client/tasks/languages/releases',
       'test/client/tasks/scenarios/server',
       'test/client/tasks/setup',
+      'test/client/tasks/shop/shop',
       'test/manual/tasks/tasks',
       'test/manual/tasks/testing',
       'test/manual/tasks/tracing',
