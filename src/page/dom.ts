@@ -26,22 +26,48 @@ export function show(id: string, ...children: Child[]): void {
   mend(byId(id), element('div', {}, ...children));
 }
 
+const keyOf = (node: Node): string | null => (node instanceof Element ? node.getAttribute('data-key') : null);
+
+/**
+ * An element with `data-key` is reused only for the same key, so the focus never passes to another job or action.
+ * Other nodes are matched in order.
+ */
 function mend(shown: Node, wanted: Node): void {
-  const children = [...wanted.childNodes];
   const olds = [...shown.childNodes];
-  children.forEach((child, i) => {
-    const old = olds[i];
-    if (!old) shown.appendChild(child);
-    else if (old.isEqualNode(child)) return;
-    else if (child instanceof Element && old instanceof Element && old.nodeName === child.nodeName) {
-      // The viewer, not the data, decides whether a <details> is expanded.
-      if (old instanceof HTMLDetailsElement) child.toggleAttribute('open', old.open);
-      for (const name of old.getAttributeNames()) if (!child.hasAttribute(name)) old.removeAttribute(name);
-      for (const { name, value } of child.attributes) old.setAttribute(name, value);
-      mend(old, child);
-    } else old.replaceWith(child);
+  const keyed = new Map(olds.map((old) => [keyOf(old), old]));
+  const unkeyed = olds.filter((old) => keyOf(old) === null).values();
+  const children = [...wanted.childNodes].map((child) => {
+    const key = keyOf(child);
+    const old = key === null ? unkeyed.next().value : keyed.get(key);
+    keyed.delete(key);
+    return old !== undefined && update(old, child) ? old : child;
   });
-  for (const old of olds.slice(children.length)) old.remove();
+  const kept = new Set(children);
+  for (const old of olds) if (!kept.has(old)) old.remove();
+  let next = shown.firstChild;
+  for (const child of children) {
+    if (child === next) next = child.nextSibling;
+    else shown.insertBefore(child, next);
+  }
+}
+
+/** Returns false if the old node cannot become equal to the new one. */
+function update(old: Node, child: Node): boolean {
+  if (old.isEqualNode(child)) return true;
+  if (!(child instanceof Element && old instanceof Element && old.nodeName === child.nodeName)) return false;
+  // The viewer, not the data, decides whether a <details> is expanded.
+  if (old instanceof HTMLDetailsElement) child.toggleAttribute('open', old.open);
+  for (const name of old.getAttributeNames()) if (!child.hasAttribute(name)) old.removeAttribute(name);
+  for (const { name, value } of child.attributes) old.setAttribute(name, value);
+  mend(old, child);
+  return true;
+}
+
+/** A suggested command. It names the address through which the viewer reaches the server. */
+export function command(text: string, rest = ''): Element {
+  const address = location.protocol === 'https:' || location.port === '' ? location.origin : location.host;
+  const to = address.includes('[') ? `'${address}'` : address;
+  return element('code', {}, `sidelog ${text} --to ${to}${rest}`);
 }
 
 export const small = (...children: Child[]): Element => element('small', {}, ...children);

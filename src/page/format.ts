@@ -50,12 +50,20 @@ export function moment(ms: number): string {
   return day(ms) === day(Date.now()) ? time : `${day(ms)} ${time}`;
 }
 
+/** Like `moment`, without the milliseconds. */
+export const toSeconds = (ms: number): string => moment(ms).replace(/\.\d+$/, '');
+
 /**
- * Formats a time as ISO 8601. A client's time may be outside the range of Date, and is then shown as a
- * number.
+ * Formats a time as ISO 8601, in the browser's time zone like all other times. A client's time may be outside the
+ * range of Date, and is then shown as a number.
  */
 export function isoTime(ms: number): string {
-  return new Date(ms).toJSON() ?? String(ms);
+  const aheadMinutes = -new Date(ms).getTimezoneOffset();
+  const local = new Date(ms + aheadMinutes * 60_000).toJSON();
+  if (local === null || aheadMinutes === 0) return local ?? String(ms);
+  const minutes = Math.abs(aheadMinutes);
+  const zone = `${aheadMinutes < 0 ? '-' : '+'}${padded(Math.floor(minutes / 60))}:${padded(minutes % 60)}`;
+  return local.replace('Z', zone);
 }
 
 /** Escapes the characters in user text that would be invisible or would reorder the surrounding text. */

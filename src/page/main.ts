@@ -90,8 +90,7 @@ function lost(reason?: string): void {
   show('state', badge('bad', reason ?? 'No connection'));
   clearTimeout(timer);
   if (!reason || entry.hidden) later(RETRY_MS, listen);
-  if (reason === undefined) return;
-  page = reason;
+  page = reason ?? page;
   showRecords(page);
 }
 

@@ -1,7 +1,7 @@
 // The table of queues, each with its helper logs. A `log` of '' selects all logs.
 import { topOf, trend } from './chart.ts';
 import { badge, type Cell, type Child, element, numberColumn, stacked, textColumn } from './dom.ts';
-import { counted, number, size, UNKNOWN } from './format.ts';
+import { counted, size, UNKNOWN } from './format.ts';
 import { levels, statisticsOf } from './history.ts';
 import { showQueueChoice } from './jobs/search/filter.ts';
 import { stoppedPushOf } from './push-state.ts';
@@ -21,7 +21,8 @@ function helperLogsOf(snapshot: Snapshot, { log, group, deadLetterLog }: GroupVi
     ['Dead letters', deadLetterLog],
     ['Results', exists(alternate) ? alternate : results],
   ];
-  if (group === TASK_GROUP) candidates.push(['Steps and output', `${log}.${group}.steps`]);
+  if (group === TASK_GROUP)
+    candidates.push(['Steps and output', `${log}.${group}.steps`], ['Failed hooks', `${log}.${group}.hooks`]);
   const isConsumed = (name: string): boolean =>
     snapshot.groups.some((one) => one.log === name) || snapshot.forwards.some((one) => one.log === name);
   return candidates.filter(([, name]) => exists(name) && !isConsumed(name));
@@ -42,7 +43,8 @@ export function showQueues(snapshot: Snapshot, log: string): void {
   const top = topOf(backlogs);
   const columns = [textColumn('Queue'), trendColumn('Backlog', top), ...HEADS.map(numberColumn)];
   const rows = groups.map((group, i) => {
-    const totals = [ageOf(backlogs[i]!, group.oldestAgeMs), number(group.done), lostOf(group.lost)];
+    const done = countLink(group.done, { log: group.log, group: group.group, state: 'finished' });
+    const totals = [ageOf(backlogs[i]!, group.oldestAgeMs), done, lostOf(group.lost)];
     const cells = group.isStale ? HEADS.map(() => UNKNOWN) : [...countsOf(snapshot, group), ...totals];
     return [nameOf(snapshot, group), trend(backlogs[i]!, top), ...cells];
   });

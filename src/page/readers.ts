@@ -3,7 +3,9 @@ import { type Series, scaleOf, topOf, trend } from './chart.ts';
 import {
   badge,
   type Cell,
+  type Child,
   type Column,
+  command,
   element,
   heading,
   type Mood,
@@ -16,8 +18,9 @@ import {
   textColumn,
 } from './dom.ts';
 import { duration, number, UNKNOWN } from './format.ts';
-import { statisticsOf, levels } from './history.ts';
-import { hrefOf, linkTo, logLink, type Route, routeTo } from './route.ts';
+import { latest, levels, statisticsOf } from './history.ts';
+import { positionsOf, type StoredPosition } from './positions.ts';
+import { currentRoute, hrefOf, linkTo, logLink, type Route, routeTo } from './route.ts';
 import type { Snapshot, UnreadView } from './sight.ts';
 import { recordLogsOf } from './topics.ts';
 
@@ -119,17 +122,24 @@ function unreadCells({ log, position, unread, isStartKnown }: UnreadView): Cell[
   return [stacked(position, logLink(log)), 'none', `${isStartKnown ? '' : 'up to '}${number(unread)}`];
 }
 
+/** The positions of forwards have their own table. */
+const isNamed = ({ position }: { position: string }): boolean => !position.includes(':');
+
 export function showPositions(snapshot: Snapshot, log: string): void {
-  const { status } = snapshot;
+  const { status, unread = [] } = snapshot;
+  const redraw = (): void => (currentRoute().log === log ? showPositions(latest()!, log) : undefined);
+  const stored = log === '' ? null : positionsOf(recordLogsOf(snapshot, log), redraw);
+  const soft = (status.softPositions ?? []).map((position) => ({ ...position, soft: true as const }));
+  const reported: StoredPosition[] = ofTopic(snapshot, [...status.readers.filter(isNamed), ...soft], log);
   // Sort by name, so that rows keep their places.
   const nameOf = (reader: { log: string; position: string }): string => `${reader.position} ${reader.log}`;
-  // Skip the positions of forwards, which have their own table.
-  const named = status.readers.filter(({ position }) => !position.includes(':'));
-  const soft = new Set(status.softPositions);
-  const readers = ofTopic(snapshot, [...named, ...soft, ...(snapshot.unread ?? [])], log).sort((a, b) =>
+  const names = new Set(reported.map(nameOf));
+  const others = (stored ?? []).filter((one) => (one.soft || isNamed(one)) && !names.has(nameOf(one)));
+  const further = others.sort((a, b) => b.lag - a.lag).slice(0, POSITIONS_MAX);
+  const readers = [...reported, ...further, ...ofTopic(snapshot, unread, log)].sort((a, b) =>
     nameOf(a).localeCompare(nameOf(b)),
   );
-  const isCut = status.readers.length >= POSITIONS_MAX;
+  const isCut = stored === null ? status.readers.length >= POSITIONS_MAX : further.length < others.length;
   const title = isCut ? `Positions (the ${POSITIONS_MAX} furthest behind)` : 'Positions';
   const lags = readers.map((reader) => ('unread' in reader ? [] : lagsOf(reader.log, reader.position)));
   const top = topOf(lags);
@@ -137,12 +147,17 @@ export function showPositions(snapshot: Snapshot, log: string): void {
   const rows = readers.map((reader, i) => {
     if ('unread' in reader) return unreadCells(reader);
     return [
-      stacked(soft.has(reader) ? `${reader.position} (soft)` : reader.position, logLink(reader.log)),
+      stacked(reader.soft ? `${reader.position} (soft)` : reader.position, logLink(reader.log)),
       element('a', { href: hrefOf(routeTo(reader.log, reader.offset)) }, number(reader.offset)),
-      trend(lags[i]!, top),
+      names.has(nameOf(reader)) ? trend(lags[i]!, top) : number(reader.lag),
     ];
   });
-  const command = element('code', {}, `sidelog consume ${log || 'LOG'} --position NAME`);
   if (rows.length > 0) showSection('readers', title, columns, rows);
-  else show('readers', heading(title), small('This node has no positions. To store one, run ', command));
+  else show('readers', heading(title), small(...noPositions(log, log === '' ? !isCut : stored !== null)));
+}
+
+function noPositions(log: string, isCertain: boolean): Child[] {
+  if (!isCertain) return ['To list the positions, run ', command(`position list ${log || 'LOG'}`)];
+  const fact = log === '' ? 'The logs on this node have no positions.' : 'This log has no positions.';
+  return [`${fact} To store one, run `, command(`consume ${log || 'LOG'} --position NAME`)];
 }

@@ -6,6 +6,7 @@ import {
   byId,
   type Child,
   type Column,
+  command,
   element,
   numberColumn,
   row,
@@ -67,6 +68,7 @@ const isLive = ({ before, time }: Route): boolean => before === undefined && tim
 function rangeOf(route: Route, { start, end, logStart, committedEnd }: RecordPage): Child[] {
   const newer = committedEnd > end ? ` · ${number(committedEnd - end)} newer` : '';
   const shown = `${number(end - start)} of ${counted(committedEnd - logStart, 'record')}${newer}`;
+  if (document.body.className === 'stale') return [badge('bad', 'Not updating'), small(shown)];
   return [isLive(route) ? badge('good', 'Live') : badge('warn', 'Paused'), small(shown)];
 }
 
@@ -99,9 +101,8 @@ function missingOf({ open, before }: Route, { logStart, committedEnd }: RecordPa
 
 function emptyOf({ log }: Route, { logStart, committedEnd }: RecordPage): Element {
   if (logStart < committedEnd) return element('p', { class: 'empty' }, 'These records cannot be read.');
-  const command = element('code', {}, `sidelog produce ${log} hello`);
   const state = logStart > 0 ? 'All records in this log were deleted.' : 'This log has no records yet.';
-  return element('p', { class: 'empty' }, `${state} Append one: `, command);
+  return element('p', { class: 'empty' }, `${state} Append one: `, command(`produce ${log} hello`));
 }
 
 function rowsOf(route: Route, page: RecordPage, record: RecordView): Element[] {
@@ -117,7 +118,7 @@ function rowsOf(route: Route, page: RecordPage, record: RecordView): Element[] {
     headersOf(record),
     size(value?.size ?? 0),
   ];
-  const line = row(COLUMNS, cells, { class: isOpen ? 'record open' : 'record' });
+  const line = row(COLUMNS, cells, { class: isOpen ? 'record open' : 'record', 'data-key': `${offset}` });
   if (!isOpen) return [line];
   const cell = element('td', { colspan: `${COLUMNS.length}` }, element('div', { id: 'detail' }));
   return [line, element('tr', { class: 'detail' }, cell)];

@@ -64,7 +64,11 @@ export function currentRoute(): Route {
     const text = parameters.get(key) ?? '';
     return NAME.test(log) && NAME.test(text) ? text : undefined;
   };
-  const state = stateNameOf(name('state')?.toLowerCase());
+  const state = stateNameOf(
+    name('state')
+      ?.toLowerCase()
+      .replace(/^done$/, 'finished'),
+  );
   const jobs = { group: name('group'), forward: name('forward'), state, from: whole('from') };
   const text = (key: string): string | undefined => (NAME.test(log) && parameters.get(key)) || undefined;
   const keys = { key: text('key'), keyBase64: text('keyBase64') };

@@ -1,7 +1,7 @@
 // The table of logs that have scheduled records or crons. A `log` of '' selects all logs. Logs with a queue
 // are omitted, because the queue's row has the same counts.
 import { type Cell, numberColumn, textColumn } from './dom.ts';
-import { duration, UNKNOWN } from './format.ts';
+import { duration, toSeconds, UNKNOWN } from './format.ts';
 import { countLink, ofLog, showSection } from './readers.ts';
 import { logLink } from './route.ts';
 import type { Snapshot } from './sight.ts';
@@ -17,9 +17,10 @@ export function scheduleCellsOf(snapshot: Snapshot, route: { log: string; group?
   return [cellOf('scheduled', schedule, schedule?.pending), cellOf('recurring', crons, crons?.count)];
 }
 
+/** A due time with its countdown: `14:05:00 (in 3 min)`. */
 export function dueIn(dueMs: number, { status }: Snapshot): string {
   const leftMs = dueMs - (status.timeMs ?? Date.now());
-  return leftMs < 1000 ? 'now' : `in ${duration(leftMs)}`;
+  return `${toSeconds(dueMs)} (${leftMs < 1000 ? 'now' : `in ${duration(leftMs)}`})`;
 }
 
 export function showSchedules(snapshot: Snapshot, shownLog: string): void {
@@ -33,7 +34,7 @@ export function showSchedules(snapshot: Snapshot, shownLog: string): void {
     return [
       logLink(log),
       ...scheduleCellsOf(snapshot, { log }),
-      isStale ? UNKNOWN : dueIn(dueTimes.length > 0 ? Math.min(...dueTimes) : 0, snapshot),
+      isStale || dueTimes.length === 0 ? UNKNOWN : dueIn(Math.min(...dueTimes), snapshot),
     ];
   });
   showSection('schedules', 'Scheduled records', COLUMNS, rows);

@@ -8,6 +8,7 @@ import {
   byId,
   type Cell,
   type Column,
+  command,
   element,
   heading,
   inputOf,
@@ -149,11 +150,20 @@ function showLogs(sight: Snapshot, all: readonly LogSnapshot[]): void {
     row(columns, [...cellsOf(sight, log), log.figures ? trend(series[i]!, top) : UNKNOWN]),
   );
   if (logs.length > 1) rows.push(row(columns, totalsOf(sight, found), { class: 'total' }));
-  const advice = filter ? 'No listed log matches. Press Enter to open a log by its exact name.' : NO_LOGS;
-  show('logs', rows.length > 0 ? table(columns, rows) : element('p', { class: 'empty' }, advice));
+  const advice = 'No listed log matches. Press Enter to open a log by its exact name.';
+  const noMatch = element('p', { class: 'empty' }, advice);
+  if (filter !== '') show('logs', rows.length > 0 ? table(columns, rows) : noMatch);
+  else show('logs', ...(rows.length > 0 ? [table(columns, rows)] : []), ...firstSteps(sight, all));
 }
 
-const NO_LOGS = 'There are no logs yet. Create one: sidelog log create NAME';
+/** Tells a newcomer how to append, until any log has had a record. */
+function firstSteps(sight: Snapshot, logs: readonly LogSnapshot[]): Element[] {
+  if (sight.logCount > logs.length || logs.some(({ figures }) => figures?.committedEnd !== 0)) return [];
+  const append = command(`produce ${logs[0]?.name ?? 'events'} hello`);
+  if (logs.length > 0) return [element('p', { class: 'empty' }, 'There are no records yet. Append one: ', append)];
+  const create = ['There are no logs yet. Create one: ', command('log create events'), element('br', {})];
+  return [element('p', { class: 'empty' }, ...create, 'Then append a record: ', append)];
+}
 
 function cellsOf(sight: Snapshot, log: LogSnapshot): Cell[] {
   if (log.partitions !== undefined) return topicCells(sight, log);

@@ -34,7 +34,7 @@ inBrowser('a delayed job can be canceled, or run and followed into its log', asy
   const queue = await createQueue({ address }, 'billing');
   await browser.screen(360, 800, 'dark');
   await browser.open(`http://${address}/#/?job=${await queue.delay()}`);
-  await browser.sees('#subject', /Scheduled .*Queue billing Key acme Task invoice Due .*"order":7/);
+  await browser.sees('#subject', /Scheduled .*Queue billing Key acme Task invoice Due .*"order": 7/);
   assert.ok((await browser.evaluate('document.documentElement.scrollWidth')) <= 360);
   await browser.click('Cancel');
   await browser.click('Cancel job');

@@ -90,7 +90,10 @@ inBrowser('tells why a job died, raises the attempts, and retries just that job'
   await browser.open(`http://${address}/`);
   await browser.sees('#groups', /default group mail · log Helper logs 1 0 1 0 0 0 2 .* 1 0$/);
   await browser.click('2');
-  await browser.sees('#job-tabs', /^Waiting 0 Running 1 Retrying 0 Scheduled 0 Recurring 0 Dead 2$/);
+  await browser.sees(
+    '#job-tabs',
+    /^Waiting 0 Running 1 Retrying 0 Scheduled 0 Recurring 0 Dead 2 Finished \d+$/,
+  );
   await browser.sees('#job-list', / 1 – – [\d:]+ 1 job-1 SMTPError: <img src=x onerror=alert\(1\)> \\u202e /);
   await browser.sees('#workers', /web-1 \S+ 1 /);
   await browser.evaluate('document.querySelector(".job:last-child code").click()');
@@ -105,7 +108,7 @@ inBrowser('tells why a job died, raises the attempts, and retries just that job'
   await browser.enter('amount', '5');
   await browser.sees('#job-settings', /Attempts 5 /);
   await confirm('Retry job 1 in queue default (mail)?', /Job 1 is back in the queue/);
-  await browser.sees('#job-tabs', /^Waiting 1 Running 1 .* Dead 1$/);
+  await browser.sees('#job-tabs', /^Waiting 1 Running 1 .* Dead 1 Finished \d+$/);
   await browser.enter('job-offset', '1');
   await browser.sees('#job', /^Job 1 Waiting .* 0 of 5 /);
   const { records } = await api('POST', '/claim?limit=10');
@@ -133,7 +136,7 @@ inBrowser('runs, cancels, discards and pauses, pages through jobs, and fits a ph
   await browser.open(`http://${address}/#/default?group=mail&state=running`);
   await browser.sees('#job-list', / 2 – – web-1 [\d:]+ \d+ min.* 1 of 2 /);
   await browser.click('Retrying 2');
-  await browser.sees('#job-list', / 0 – – \d min.* 1 of 2 job-0 busy /);
+  await browser.sees('#job-list', / 0 – – [\d: -]+ \(in \d min.* 1 of 2 job-0 busy /);
   assert.match(await browser.evaluate('location.hash'), /&state=retrying$/);
   await confirm('Run job 0 ', /Job 0 is ready to run/);
   await confirm('Cancel job 1 ', /Job 1 was canceled/);
@@ -322,17 +325,20 @@ inBrowser('lists waiting, scheduled and recurring jobs with payloads, and runs o
   await confirm('Cancel job 20 in queue default?', /was canceled/);
   await browser.sees('#job-list', /Payload 21 – – 0 of 10 <[^>]+>21 Cancel First/);
   await browser.click('Scheduled 2');
-  await browser.sees('#job-list', /acme remind in (2 h|1 h 5\d min) soon .* never /);
+  await browser.sees('#job-list', /acme remind [\d: -]+ \(in (2 h|1 h 5\d min)\) soon .* never /);
   await confirm('Run scheduled job', /is due now/);
   await browser.sees('#job-list', /^(?!.*soon).* never /);
   await confirm('Cancel scheduled job', /was canceled/);
   await browser.click('Recurring 1');
-  await browser.sees('#job-list', /report – – 0 9 1 1 \* \(UTC\) in .* yearly /);
+  await browser.sees('#job-list', /report – – 0 9 1 1 \* \(UTC\) [\d: -]+ \(in .* yearly /);
   await confirm('Run cron report', /was appended/);
   await confirm('Delete cron report', /was deleted/);
-  await browser.sees('#job-tabs', /^Waiting 23 Running 0 Retrying 0 Scheduled 0 Recurring 0 Dead 0$/);
+  await browser.sees(
+    '#job-tabs',
+    /^Waiting 23 Running 0 Retrying 0 Scheduled 0 Recurring 0 Dead 0 Finished \d+$/,
+  );
   await browser.click('sidelog');
-  await browser.sees('#schedules', /Next plain 0 1 in /);
+  await browser.sees('#schedules', /Next plain 0 1 [\d: -]+ \(in /);
   await browser.evaluate('document.querySelector("#schedules .number a").click()');
   await browser.sees('#job-list', /tick .* tock /);
   assert.equal(browser.faults, []);

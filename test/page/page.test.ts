@@ -41,7 +41,7 @@ inBrowser('shows logs, readers and records live, by keyboard, and asks nobody el
   await browser.sees('#records', /k binary00 ff .* k <img src=x onerror=alert\(1\)> .* k first/);
   await browser.sees('#settings', /Durability fsync.* Retention /);
   const asked = new Set(browser.requests.filter((url) => url !== 'data:,'));
-  const paths = ['', 'events?log=', 'events?log=default', 'v1/logs/default', 'v1/logs/default/consumers'];
+  const paths = ['', 'events?log=', 'events?log=default', ...['', '/consumers', '/positions'].map((rest) => `v1/logs/default${rest}`)];
   assert.equal([...asked].sort(), paths.map((path) => `http://${server.address}/${path}`));
   assert.equal(browser.faults, []);
   assert.is(await server.end(), 0);

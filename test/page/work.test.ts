@@ -144,7 +144,7 @@ inBrowser(
       // Whichever node leads the schedule, one of these two does not.
       for (const { address } of [cluster.nodes.find((one) => one !== follower), follower]) {
         await browser.open(`http://${address}/`);
-        await browser.sees('#schedules', /default 1 1 in 1 h 5\d min$/);
+        await browser.sees('#schedules', /default 1 1 [\d: -]+ \(in 1 h 5\d min\)$/);
         await browser.sees('#overview', /^\s?Logs 3 \(and 1 helper log (?!.*schedule)/);
       }
       await browser.sees('#groups', /out group mail · log Helper logs 4 /);

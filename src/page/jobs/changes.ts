@@ -8,6 +8,7 @@ import { number, visible } from '../format.ts';
 import type { BulkResult } from './responses.ts';
 
 const SUCCESS_SHOWN_MS = 8000;
+const NOTHING_CHANGED = 'Nothing was changed, because the dead letters were already handled or deleted.';
 
 /**
  * A change is plain data, because it is stored in an attribute of its button: `show` copies attributes but
@@ -46,7 +47,12 @@ let outcomeTimer: number | undefined;
 const dialog = (): HTMLDialogElement => byId('confirm') as HTMLDialogElement;
 
 export function changeButton(text: string, change: Change): Element {
-  return element('button', { 'data-change': JSON.stringify(change), title: change.question }, text);
+  const key = `${change.method} ${change.path.split('?')[0]} ${change.field?.name}`;
+  return element(
+    'button',
+    { 'data-change': JSON.stringify(change), 'data-key': key, title: change.question },
+    text,
+  );
 }
 
 /** Call this while drawing the buttons that use the selections, which are too large for an attribute. */
@@ -135,6 +141,7 @@ async function send(change: PendingChange, amount: number): Promise<void> {
     return;
   }
   const reported = describeCounts(change, result);
-  show('outcome', badge('good', reported.length > 0 ? `${done}: ${reported}.` : `${done}.`));
+  if (reported === '' && change.counts !== undefined) show('outcome', badge('warn', NOTHING_CHANGED));
+  else show('outcome', badge('good', reported === '' ? `${done}.` : `${done}: ${reported}.`));
   outcomeTimer = window.setTimeout(clearOutcome, SUCCESS_SHOWN_MS);
 }

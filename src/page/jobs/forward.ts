@@ -96,7 +96,11 @@ function listOf(forward: Forward, { letters, next }: LetterPage): List {
     cells: [timeOf(letter.deadAt), visible(letter.reason), errorSummary(responseOf(letter))],
     buttons: letter.isQueued ? [badge('good', 'Queued')] : buttonsFor(forward, letter),
   }));
-  return { columns: COLUMNS, items, next: pageFrom(next), whenEmpty: 'There are no dead letters.' };
+  const whenEmpty =
+    forward.deadWaiting > 0
+      ? 'The dead-letter log no longer has the counted dead letters.'
+      : 'There are no dead letters.';
+  return { columns: COLUMNS, items, next: pageFrom(next), whenEmpty };
 }
 
 const responseOf = ({ status, answer }: Letter): string => `${status} ${answer}`.trim();

@@ -69,18 +69,19 @@ export function jobButtons(group: Group, { offset, state, letterOffset }: Job, k
 
 /**
  * The buttons for all dead jobs. Each request says how many jobs had died, so that it does not affect a job
- * that dies while the dialog is open.
+ * that dies while the dialog is open. `missing` of the jobs have no dead letter, and can only be discarded.
  */
-export function allDeadButtons(group: Group): Element[] {
+export function allDeadButtons(group: Group, missing: number): Element[] {
   if (group.deadWaiting === 0) return [];
   const jobs = counted(group.deadWaiting, 'dead job');
   const query = `limit=${group.deadWaiting}&deathsSeen=${group.dead + group.lost}`;
   const pathFor = (action: string): string => `${pathOf(group)}/${action}-dead?${query}`;
-  return [
+  const retriable = counted(group.deadWaiting - missing, 'dead job');
+  const buttons = [
     changeButton('Retry all', {
-      question: `Retry ${jobs} in ${queueLabel(group)}?`,
+      question: `Retry ${retriable} in ${queueLabel(group)}?`,
       effect: RETRY_ALL_EFFECT,
-      verb: `Retry ${jobs}`,
+      verb: `Retry ${retriable}`,
       path: pathFor('retry'),
       done: 'Done',
       counts: { retried: 'retried', skipped: 'skipped because the record is missing', left: 'remaining' },
@@ -91,10 +92,12 @@ export function allDeadButtons(group: Group): Element[] {
       verb: `Discard ${jobs}`,
       isFinal: true,
       path: pathFor('discard'),
-      done: 'Done',
-      counts: { discarded: 'discarded', left: 'remaining' },
+      ...(missing < group.deadWaiting
+        ? { done: 'Done', counts: { discarded: 'discarded', left: 'remaining' } }
+        : { done: 'The deleted jobs are no longer counted' }),
     }),
   ];
+  return missing < group.deadWaiting ? buttons : buttons.slice(1);
 }
 
 export function groupButtons(group: Group): Element[] {

@@ -1,10 +1,10 @@
 // The columns and rows of a queue's lists of jobs.
 import { badge, type Child, type Column, element, type Mood } from '../dom.ts';
 import { duration, number, UNKNOWN, visible } from '../format.ts';
-import type { Route } from '../route.ts';
+import { type Route, TASK_GROUP } from '../route.ts';
 import { jobButtons } from './group-changes.ts';
 import { countOf, type ListedState } from './job-pages.ts';
-import { errorSummary, type List, type RecordPlace, type Tab, timeOf } from './list.ts';
+import { dueTime, errorSummary, type List, type RecordPlace, type Tab, timeOf } from './list.ts';
 import { type JobRecords, NO_PERMISSION } from './previews.ts';
 import type { Group, Job } from './responses.ts';
 import { keyLink, taskLink } from './search/filter.ts';
@@ -18,8 +18,14 @@ interface StateView {
   readonly facts: readonly Fact[];
 }
 
-const ATTEMPTS: Fact = ['Attempts', (job, group) => `${job.attempts} of ${number(group.maxAttempts)}`];
+/** A task can have a lower limit than its queue, which only its workers know. */
+const ATTEMPTS: Fact = [
+  'Attempts',
+  (job, { group, maxAttempts }) =>
+    `${job.attempts} of ${group === TASK_GROUP ? 'at most ' : ''}${number(maxAttempts)}`,
+];
 const left = ({ leftMs }: Job): string => (leftMs < 1000 ? '< 1 s' : duration(leftMs));
+const nextAttempt = (job: Job): Child => (job.dueAt ? dueTime(job.dueAt) : `in ${left(job)}`);
 
 export const STATES: Readonly<Record<Job['state'], StateView>> = {
   held: {
@@ -33,7 +39,7 @@ export const STATES: Readonly<Record<Job['state'], StateView>> = {
     ],
   },
   waiting: { name: 'Waiting', mood: 'good', facts: [ATTEMPTS] },
-  delayed: { name: 'Retrying', mood: 'warn', facts: [['Next attempt in', left], ATTEMPTS] },
+  delayed: { name: 'Retrying', mood: 'warn', facts: [['Next attempt', nextAttempt], ATTEMPTS] },
   dying: { name: 'Dead', mood: 'bad', facts: [ATTEMPTS] },
   dead: {
     name: 'Dead',
@@ -52,7 +58,10 @@ export function tabOf(group: Group, state: ListedState): Tab {
 }
 
 /** A dead job's record is read from the dead-letter log, because the source log may have deleted it. */
-export function placeOf(group: Group, { offset, letterOffset }: Job): RecordPlace {
+export function placeOf(
+  group: Group,
+  { offset, letterOffset }: Pick<Job, 'offset' | 'letterOffset'>,
+): RecordPlace {
   if (letterOffset === null) return { log: group.log, offset, role: 'job' };
   return { log: group.deadLog, offset: letterOffset, role: 'dead job' };
 }

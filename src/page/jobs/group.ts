@@ -1,20 +1,37 @@
 // The screen of one queue: its state, charts, workers and settings. Its jobs are drawn by group-jobs.ts.
+import { HOOK_GROUP_PREFIX } from '../../wire/groups/task-format.ts';
 import { Failure, request } from '../api.ts';
 import { type Tile, tile } from '../chart.ts';
-import { badge, byId, type Child, element, facts, heading, numberColumn, row, show, small } from '../dom.ts';
+import {
+  badge,
+  byId,
+  type Child,
+  command,
+  element,
+  facts,
+  heading,
+  numberColumn,
+  row,
+  show,
+  small,
+} from '../dom.ts';
 import { stacked, table, textColumn } from '../dom.ts';
 import { counted, duration, number, visible } from '../format.ts';
 import { latest } from '../history.ts';
 import { pushesOf, stoppedPushOf } from '../push-state.ts';
 import { showPushes } from '../pushes.ts';
-import { isFiltered, logLink, queryOf, type Route, SQS_GROUP } from '../route.ts';
+import { isFiltered, logLink, queryOf, type Route, SQS_GROUP, TASK_GROUP } from '../route.ts';
 import { offerSelections } from './changes.ts';
+import { FinishedListing, finishedTab } from './finished.ts';
 import { groupButtons, pathOf } from './group-changes.ts';
 import { placeOf, tabOf } from './group-jobs.ts';
-import { loadJobId, showJob } from './job.ts';
+import { permanentJobId } from './ids/format.ts';
+import { loadLogUid } from './ids/lookup.ts';
+import { showJob } from './job.ts';
 import { LISTED_STATES } from './job-pages.ts';
 import { showList, showOpened, tabBar, toolbar } from './list.ts';
 import { requestStatus } from './outcome.ts';
+import { OutputReader } from './output.ts';
 import { Previews } from './previews.ts';
 import type { Group, Job } from './responses.ts';
 import { Samples } from './samples.ts';
@@ -32,6 +49,8 @@ export class GroupScreen implements Subject {
   readonly #samples = new Samples<Group>();
   readonly #schedule = new ScheduleScreen();
   readonly #steps = new StepReader();
+  readonly #output = new OutputReader();
+  #finished = new FinishedListing();
   #previews = new Previews();
   #listing = new JobListing();
   /** The jobs shown last. Their letter offsets save the server a search when one of them is opened. */
@@ -55,13 +74,15 @@ export class GroupScreen implements Subject {
 
   reset(): void {
     this.#listing = new JobListing();
+    this.#finished = new FinishedListing();
   }
 
   async #loadList(route: Route, group: Group): Promise<Loaded> {
     const isSchedule = route.state === 'scheduled' || route.state === 'recurring';
+    const isFinished = route.state === 'finished';
     const [schedule, found] = await Promise.all([
       this.#schedule.loadTabs(route),
-      isSchedule ? null : this.#listing.load(route, group, this.#previews),
+      isSchedule ? null : (isFinished ? this.#finished : this.#listing).load(route, group, this.#previews),
     ]);
     const listing: Listing = found ?? {
       state: route.state!,
@@ -74,10 +95,11 @@ export class GroupScreen implements Subject {
       showHead(group);
       show('tiles', ...tilesOf(group, this.#samples).map(tile));
       const tabs = LISTED_STATES.map((one) => tabOf(group, one)).toSpliced(-1, 0, ...schedule.tabs);
+      tabs.push(finishedTab(group));
       if (isFiltered(route))
         tabs.unshift({ state: 'all', name: 'All', count: group.backlog + group.deadWaiting });
       show('job-tabs', tabBar(route, state, tabs));
-      byId('job-controls').hidden = isSchedule;
+      byId('job-controls').hidden = isSchedule || isFinished;
       show('job-actions', ...(listing.actions ?? []));
       offerSelections(listing.selections ?? []);
       show('job-ranking', ...(listing.ranking ?? []));
@@ -97,14 +119,16 @@ export class GroupScreen implements Subject {
     const { records, isDenied } = await this.#previews.load(
       this.#knownJobs.map((one) => placeOf(group, one)),
     );
-    const [id, steps] = await Promise.all([
-      loadJobId(group, offset),
-      this.#steps.load(group, offset, records[0]?.enqueuedAt),
-    ]);
+    const logUid = group.group === TASK_GROUP ? await loadLogUid(group.log) : null;
+    const id = logUid === null ? null : permanentJobId(logUid, offset);
+    const steps = await this.#steps.load(group, offset, records[0]?.enqueuedAt);
     const hidesSteps = steps instanceof Failure && steps.needsToken;
+    // Steps and output need the same permission, and each denial is audited.
+    const mayRead = logUid !== null && !isDenied && !hidesSteps;
+    const output = mayRead ? await this.#output.load(group, logUid, offset) : null;
     const draw = (): void => {
       showHead(group);
-      showJob(route, group, job, id, records[0], steps);
+      showJob(route, group, job, id, records[0], { steps, output });
     };
     return { draw, failure: job instanceof Failure ? job : null, isDenied: isDenied || hidesSteps };
   }
@@ -168,13 +192,16 @@ function showWorkers({ log, group, workers, workerCount }: Group): void {
   });
   const part = workers.length < workerCount ? `${number(workers.length)} of ` : '';
   const title = element('h2', {}, 'Workers ', small(part + number(workerCount)));
-  const command = element('code', {}, `sidelog work ${log} ${group} -- COMMAND`);
+  const advice =
+    group === TASK_GROUP || group.startsWith(HOOK_GROUP_PREFIX)
+      ? ['call ', element('code', {}, 'queue.work()'), ' in your program']
+      : ['run ', command(`work ${log} ${group}`, ' -- COMMAND')];
   show(
     'workers',
     title,
     rows.length > 0
       ? table(WORKER_COLUMNS, rows)
-      : small('No workers are connected. To start one, run ', command),
+      : small('No workers are connected. To start one, ', ...advice),
   );
 }
 

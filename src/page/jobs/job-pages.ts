@@ -16,6 +16,7 @@ const UNREAD_JOB: Omit<Job, 'offset'> = {
   blocks: 0,
   worker: null,
   heldSince: null,
+  dueAt: null,
   diedAt: null,
   letterOffset: null,
   reason: null,

@@ -1,13 +1,13 @@
-// The page of one job: its state, times, error, steps, result and payload.
-import { Failure, logPath, request } from '../api.ts';
+// The page of one job: its state, times, error, steps, output, result and payload.
+import { Failure } from '../api.ts';
 import { badge, type Child, element, facts, small } from '../dom.ts';
 import { counted, duration, number, visible } from '../format.ts';
-import { type Route, TASK_GROUP } from '../route.ts';
+import type { Route } from '../route.ts';
 import { jobButtons } from './group-changes.ts';
 import { placeOf, STATES } from './group-jobs.ts';
-import { permanentJobId } from './ids/format.ts';
 import { emptyText, errorInFull, openedBar, showOpened, timeOf, toolbar } from './list.ts';
 import { OUTCOMES, resultOf } from './outcome.ts';
+import { type JobOutput, outputOf } from './output.ts';
 import type { JobRecord } from './previews.ts';
 import type { Group, JobStatus } from './responses.ts';
 import { keyLink, taskLink } from './search/filter.ts';
@@ -15,20 +15,13 @@ import { type JobSteps, stepsOf } from './steps.ts';
 
 type Pair = [name: string, value: Child];
 
-/** Returns null unless the group is a task queue's. */
-export async function loadJobId({ log, group }: Group, offset: number): Promise<string | null> {
-  if (group !== TASK_GROUP) return null;
-  const described = await request<{ logUid: string }>(logPath(log));
-  return described instanceof Failure ? null : permanentJobId(described.logUid, offset);
-}
-
 export function showJob(
   route: Route,
   group: Group,
   job: JobStatus | Failure,
   id: string | null,
   record: JobRecord | undefined,
-  steps: JobSteps,
+  { steps, output }: { steps: JobSteps; output: JobOutput },
 ): void {
   const title = `Job ${number(route.open!)}`;
   if (job instanceof Failure) {
@@ -44,6 +37,7 @@ export function showJob(
     facts([...recordFacts(group, record), ...stateFacts(group, job), ...idFacts]),
     ...errorInFull('Last error', job.error),
     ...stepsOf(group, steps),
+    ...outputOf(group, output),
     ...resultOf(job),
     element('h3', {}, 'Payload'),
   ];

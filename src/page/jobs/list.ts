@@ -2,14 +2,18 @@
 import { Failure } from '../api.ts';
 import { closeDetail, type RecordRole, showDetail } from '../detail.ts';
 import { byId, type Cell, type Child, type Column, element, row, show, small, table } from '../dom.ts';
-import { isoTime, moment, number, UNKNOWN, visible } from '../format.ts';
+import { isoTime, number, toSeconds, UNKNOWN, visible } from '../format.ts';
+import { latest } from '../history.ts';
 import { filterOf, hrefOf, type Route } from '../route.ts';
+import { dueIn } from '../schedules.ts';
 
 export const LIST_LENGTH = 20;
 
 export interface Item {
-  /** The item is open when `Route.open` equals this id. An item without an id cannot be opened. */
+  /** The item is open when `Route.open` equals this id. */
   readonly id?: number;
+  /** The page of an item that has no id. */
+  readonly href?: string | undefined;
   /** The text of the first column. */
   readonly label: string;
   readonly cells: readonly Cell[];
@@ -44,8 +48,10 @@ let shownPlace = '';
 export const emptyText = (text: string): Element => element('p', { class: 'empty' }, visible(text));
 
 export function timeOf(ms: number | null): Child {
-  return ms ? element('time', { title: isoTime(ms) }, moment(ms).replace(/\.\d+$/, '')) : UNKNOWN;
+  return ms ? element('time', { title: isoTime(ms) }, toSeconds(ms)) : UNKNOWN;
 }
+
+export const dueTime = (ms: number): Child => element('time', { title: isoTime(ms) }, dueIn(ms, latest()!));
 
 /**
  * Puts an error on one line. Omits indented lines, which in most languages are the frames of a stack trace,
@@ -68,12 +74,12 @@ export function showList(route: Route, list: List | Failure): void {
     return;
   }
   const columns: Column[] = [...list.columns, { head: '', kind: 'number' }];
-  const rows = list.items.map(({ id, label, cells, buttons }) => {
-    if (id === undefined) return row(columns, [label, ...cells, [...buttons]], { class: 'job' });
-    const isOpen = id === route.open;
-    const href = hrefOf({ ...route, open: isOpen ? undefined : id });
-    const link = element('a', { href, 'data-id': `${id}`, 'aria-expanded': `${isOpen}` }, label);
-    return row(columns, [link, ...cells, [...buttons]], { class: isOpen ? 'job open' : 'job' });
+  const rows = list.items.map(({ id, href: page, label, cells, buttons }) => {
+    const isOpen = id !== undefined && id === route.open;
+    const href = id === undefined ? page : hrefOf({ ...route, open: isOpen ? undefined : id });
+    const link = element('a', { href, 'data-id': id?.toString(), 'aria-expanded': `${isOpen}` }, label);
+    const attributes = { class: isOpen ? 'job open' : 'job', 'data-key': `${id ?? label}` };
+    return row(columns, [href === undefined ? label : link, ...cells, [...buttons]], attributes);
   });
   const isOnlyPage = list.next === null && isFirstPage(route);
   const empty = emptyText(list.progress ?? (isOnlyPage ? list.whenEmpty : 'This page is empty.'));

@@ -42,7 +42,7 @@ export function resultOf(job: JobStatus): Element[] {
   }
 }
 
-function renderValue(encoded: Encoded): Element[] {
+export function renderValue(encoded: Encoded): Element[] {
   const bytes = bytesOf(encoded);
   const text = new TextDecoder().decode(bytes);
   const view = viewsOf(text.includes('\ufffd') ? encoded : text, bytes.length)[0]!;

@@ -12,7 +12,7 @@ import type { LaneDescription } from '../../wire/groups/lanes.ts';
 import type { Encoded } from '../value.ts';
 
 export type Group = GroupDescription;
-export type Job = Omit<JobDescription, 'outcome' | 'dueAt'>;
+export type Job = Omit<JobDescription, 'outcome'>;
 
 export interface JobStatus extends StatusFacts {
   readonly resultBase64?: string;

@@ -6,19 +6,18 @@ import {
   badge,
   type Child,
   type Column,
-  element,
+  command,
   heading,
   numberColumn,
   show,
   small,
   textColumn,
 } from '../dom.ts';
-import { duration, isoTime, number, visible } from '../format.ts';
-import { latest } from '../history.ts';
+import { duration, number, visible } from '../format.ts';
 import { queryOf, type Route } from '../route.ts';
-import { dueIn } from '../schedules.ts';
 import { changeButton } from './changes.ts';
-import { LIST_LENGTH, type List, pageFrom, showList, type Tab, tabBar } from './list.ts';
+import { loadLogUid, scheduledHref } from './ids/lookup.ts';
+import { dueTime, LIST_LENGTH, type List, pageFrom, showList, type Tab, tabBar } from './list.ts';
 import { headerOf, NO_PERMISSION, PayloadAccess, previewOf } from './previews.ts';
 import type { Content, ScheduledPage } from './responses.ts';
 import { labelOf } from './search/filter.ts';
@@ -69,29 +68,35 @@ export class ScheduleScreen implements Subject {
       return request<Result>(logPath(log) + brief);
     };
     const query = queryOf({ limit: LIST_LENGTH, cursor });
-    const [page, all] = await Promise.all([
+    const [page, all, logUid] = await Promise.all([
       read<ScheduledPage>('scheduled', `/scheduled?${query}`, '/scheduled?limit=0'),
       read<CronList>('recurring', '/crons?records=true', '/crons'),
+      state === 'scheduled' ? loadLogUid(log) : null,
     ]);
     const tabs = [
       { state: 'scheduled', name: 'Scheduled', count: page instanceof Failure ? null : page.pending },
       { state: 'recurring', name: 'Recurring', count: all instanceof Failure ? null : all.crons.length },
     ];
     let list: LoadedSchedule['list'] = null;
-    if (state === 'scheduled') list = page instanceof Failure ? page : scheduledList(log, page, isDenied);
+    if (state === 'scheduled')
+      list = page instanceof Failure ? page : scheduledList(log, logUid, page, isDenied);
     if (state === 'recurring') list = all instanceof Failure ? all : cronList(log, all, isDenied, from);
     return { tabs, list, isDenied };
   }
 }
 
-export const dueTime = (ms: number): Child => element('time', { title: isoTime(ms) }, dueIn(ms, latest()!));
-
 export const keyAndTask = (record?: Content): Child[] =>
   [record?.key, record && headerOf(record, 'task')].map(labelOf);
 
-function scheduledList(log: string, { records, cursor, blocked }: ScheduledPage, isDenied: boolean): List {
+function scheduledList(
+  log: string,
+  logUid: string | null,
+  { records, cursor, blocked }: ScheduledPage,
+  isDenied: boolean,
+): List {
   const items = records.map((record) => ({
     label: `${record.id}`,
+    href: logUid === null ? undefined : scheduledHref(logUid, record.id),
     cells: [...keyAndTask(record), dueTime(record.due), previewOf(record)],
     buttons: scheduledButtons(log, record.id),
   }));
@@ -143,8 +148,13 @@ function cronList(log: string, { crons }: CronList, isDenied: boolean, from = 0)
     columns: CRON_COLUMNS,
     items,
     next: pageFrom(end < crons.length ? end : null),
-    whenEmpty: 'There are no recurring jobs. Create one with sidelog cron set.',
-    footnote: isDenied ? [NO_PERMISSION] : [],
+    whenEmpty: 'There are no recurring jobs.',
+    footnote:
+      crons.length === 0
+        ? ['To create one, run ', command(`cron set ${log} NAME --every 1h VALUE`)]
+        : isDenied
+          ? [NO_PERMISSION]
+          : [],
   };
 }
 

@@ -2,11 +2,13 @@
 // so the viewer's own permissions apply. It refreshes once per server event, and never in a hidden tab.
 import { askForToken, Failure } from '../api.ts';
 import { act } from '../detail.ts';
-import { byId, inputOf, show } from '../dom.ts';
+import { badge, byId, inputOf, show } from '../dom.ts';
 import { currentRoute, hrefOf, type Route, subjectOf } from '../route.ts';
 import { clearOutcome, offerChanges } from './changes.ts';
 import { ForwardScreen } from './forward.ts';
 import { GroupScreen } from './group.ts';
+import { resemblesScheduleId } from './ids/format.ts';
+import { findScheduled } from './ids/lookup.ts';
 import { JobIdScreen } from './ids/screen.ts';
 import { KeyScreen } from './key-search.ts';
 import { emptyText, showOpened } from './list.ts';
@@ -122,14 +124,25 @@ function switchJobPage(offset: number | undefined): void {
   openJob = offset;
 }
 
+/** Opens a job by its id, its offset, or the id of its scheduled record. */
+async function openTyped(text: string): Promise<void> {
+  const route = currentRoute();
+  clearOutcome();
+  let href: string | null = hrefOf(
+    text.startsWith('job_') ? { log: '', job: text } : { ...route, open: Number(text) },
+  );
+  if (/^\d{16}/.test(text)) href = resemblesScheduleId(text) ? await findScheduled(route.log, text) : null;
+  if (href === null)
+    show('outcome', badge('warn', `No scheduled job of ${route.log} was found with the ID ${text}.`));
+  else location.hash = href;
+}
+
 export function startJobScreen(): void {
   offerChanges(refreshJobScreen);
   offerFilters(refreshJobScreen);
   byId('job-find').onsubmit = (event) => {
     event.preventDefault();
-    const text = inputOf('job-offset').value.trim();
-    const open = Number(text.replaceAll(',', ''));
-    location.hash = hrefOf(Number.isNaN(open) ? { log: '', job: text } : { ...currentRoute(), open });
+    void openTyped(inputOf('job-offset').value.trim().replaceAll(',', ''));
   };
   for (const input of ['key', 'other-key'].map(inputOf)) {
     input.form!.onsubmit = (event) => {

@@ -1,14 +1,24 @@
-// Builds a job's permanent id in the browser. wire/groups/job-id.ts defines the format, but needs Node's Buffer and zlib.
+// Builds a job's id in the browser. wire/groups/job-id.ts defines the format, but needs Node's Buffer and zlib.
 // Both are tested with the same vectors.
 
 const KIND_APPENDED = '01';
+const KIND_DELAYED = '02';
 const CRC_POLYNOMIAL = 0xedb8_8320;
 
 /** Also true for a slightly damaged id, so that the server can say what is wrong with it. */
 export const resemblesJobId = (text: string): boolean => /^job_[\w-]{38,42}$/.test(text);
 
-export function permanentJobId(logUid: string, offset: number): string {
-  const fields = KIND_APPENDED + logUid + toHex(offset, 9);
+/** The ids of scheduled records follow the time × 1,024, so they are far above any offset. */
+export const resemblesScheduleId = (text: string): boolean => /^\d{16}$/.test(text);
+
+export const permanentJobId = (logUid: string, offset: number): string =>
+  jobId(KIND_APPENDED, logUid, offset);
+
+export const delayedJobId = (logUid: string, scheduleId: number): string =>
+  jobId(KIND_DELAYED, logUid, scheduleId);
+
+function jobId(kind: string, logUid: string, position: number): string {
+  const fields = kind + logUid + toHex(position, 9);
   const bytes = fromHex(fields + toHex(crc32(fromHex(fields)), 4));
   const base64 = btoa(String.fromCharCode(...bytes));
   return `job_${base64.replaceAll('+', '-').replaceAll('/', '_')}`;

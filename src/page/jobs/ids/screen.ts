@@ -3,10 +3,11 @@ import type { ResolvedJobId } from '../../../wire/groups/job-locator.ts';
 import { Failure, request } from '../../api.ts';
 import { badge, byId, type Child, element, facts, heading, show } from '../../dom.ts';
 import { hrefOf, linkTo, type Route, routeTo } from '../../route.ts';
-import { toolbar } from '../list.ts';
-import { PayloadAccess, previewOf } from '../previews.ts';
+import { dueTime, toolbar } from '../list.ts';
+import { renderValue } from '../outcome.ts';
+import { PayloadAccess } from '../previews.ts';
 import type { ScheduledPage } from '../responses.ts';
-import { dueTime, keyAndTask, scheduledButtons } from '../schedule.ts';
+import { keyAndTask, scheduledButtons } from '../schedule.ts';
 import type { Loaded, Subject } from '../subject.ts';
 
 type ScheduledRecord = ScheduledPage['records'][number];
@@ -40,12 +41,19 @@ function showDelayed(id: string, job: ResolvedJobId, record: ScheduledRecord | n
       : [badge('warn', 'Canceled')];
   const pairs: [string, Child][] = [
     ['ID', element('code', {}, id)],
+    ['Scheduled ID', `${scheduleId}`],
     ['Queue', linkTo({ log, group: group ?? undefined, state: 'scheduled' }, log)],
   ];
   if (record !== null) {
     const [key, task] = keyAndTask(record);
-    pairs.push(['Key', key!], ['Task', task!], ['Due', dueTime(record.due)], ['Payload', previewOf(record)]);
+    pairs.push(['Key', key!], ['Task', task!], ['Due', dueTime(record.due)]);
   }
-  show('subject', element('div', { class: 'bar' }, heading('Scheduled job'), ...state), facts(pairs));
+  const payload = record?.value ? [element('h3', {}, 'Payload'), ...renderValue(record.value)] : [];
+  show(
+    'subject',
+    element('div', { class: 'bar' }, heading('Scheduled job'), ...state),
+    facts(pairs),
+    ...payload,
+  );
   byId('jobs').hidden = true;
 }

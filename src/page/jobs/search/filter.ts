@@ -13,7 +13,8 @@ import {
 } from '../../route.ts';
 import type { GroupView } from '../../sight.ts';
 import { bytesOf, type Encoded } from '../../value.ts';
-import { resemblesJobId } from '../ids/format.ts';
+import { resemblesJobId, resemblesScheduleId } from '../ids/format.ts';
+import { findScheduled } from '../ids/lookup.ts';
 import { previewOf, shortText } from '../previews.ts';
 
 const TYPED_FIELDS = ['key', 'task', 'error'] as const;
@@ -117,8 +118,15 @@ export function offerFilters(searchAgain: () => void): void {
   };
   byId('queue-search').onsubmit = (event) => {
     event.preventDefault();
-    const text = inputOf('search-key').value;
-    if (resemblesJobId(text.trim())) location.hash = hrefOf({ log: '', job: text.trim() });
-    else location.hash = `${inputOf('search-queue').value}&${queryOf({ key: text })}`;
+    void search(inputOf('search-queue').value, inputOf('search-key').value);
   };
+}
+
+/** `queue` is the link of the chosen queue. A number that is not the id of a scheduled job can still be a key. */
+async function search(queue: string, text: string): Promise<void> {
+  const id = text.trim();
+  const log = queue.slice('#/'.length, queue.indexOf('?'));
+  const scheduled = resemblesScheduleId(id) ? await findScheduled(log, id) : null;
+  if (resemblesJobId(id)) location.hash = hrefOf({ log: '', job: id });
+  else location.hash = scheduled ?? `${queue}&${queryOf({ key: text })}`;
 }

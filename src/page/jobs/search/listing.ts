@@ -1,6 +1,6 @@
 // Loads what one tab of a queue shows: a page of jobs, the count of the filter's matches, and a ranking.
 import { Failure } from '../../api.ts';
-import type { Child } from '../../dom.ts';
+import { badge, type Child } from '../../dom.ts';
 import { counted } from '../../format.ts';
 import { isFiltered, type Route } from '../../route.ts';
 import { allDeadButtons } from '../group-changes.ts';
@@ -13,7 +13,7 @@ import { matchLine } from './bulk.ts';
 import { type Matches, matchesPlan, type SearchedState, type Summary } from './plans.ts';
 import { searchQuery, summaryPlan, versionOf } from './plans.ts';
 import { errorRanking, lanesOf, tenantRanking } from './rankings.ts';
-import { isPartial, Scan } from './scan.ts';
+import { isPartial, Scan, type Scanned } from './scan.ts';
 
 const SAMPLE_LENGTH = 1000;
 const SAMPLE_PAUSE_MS = 5000;
@@ -38,6 +38,17 @@ interface Page extends Pick<List, 'next'> {
   readonly progress?: string;
 }
 
+/** Counts the dead jobs whose dead letters were trimmed or deleted. The group counts them until they are handled. */
+function missingDeadOf(route: Route, group: Group, page: Page, summary: Scanned<Summary> | Failure): number {
+  if (summary instanceof Failure) {
+    const isWholeList = summary.needsToken && page.next === null && !route.from;
+    return isWholeList ? Math.max(0, group.deadWaiting - page.jobs.length) : 0;
+  }
+  const { deadWaiting, count, next } = summary.total;
+  const isCurrent = summary.isComplete && next === null && deadWaiting === group.deadWaiting;
+  return isCurrent ? Math.max(0, deadWaiting - count) : 0;
+}
+
 export class JobListing {
   readonly #matches = new Scan<Matches>();
   readonly #summary = new Scan<Summary>();
@@ -57,10 +68,20 @@ export class JobListing {
     const records = await previews.load(page.jobs.map((job) => placeOf(group, job)));
     const list = jobList(route, group, state, page.jobs, records);
     const total = summary instanceof Failure ? undefined : summary?.total;
-    const allDead = state === 'dead' ? allDeadButtons(group) : [];
+    const missing = state === 'dead' && !hasFilter ? missingDeadOf(route, group, page, summary!) : 0;
+    const allDead = state === 'dead' ? allDeadButtons(group, missing) : [];
+    const cause = `because the log ${group.deadLog} no longer has the records. "Discard all" clears the count.`;
+    const note = `${counted(missing, 'dead job')} cannot be listed or retried, ${cause}`;
+    const explained = page.jobs.length === 0 ? { whenEmpty: note } : { footnote: [badge('warn', note)] };
     return {
       state,
-      list: { ...list, next: page.next, progress: page.progress, ...(hasFilter && { whenEmpty: NO_MATCH }) },
+      list: {
+        ...list,
+        next: page.next,
+        progress: page.progress,
+        ...(hasFilter && { whenEmpty: NO_MATCH }),
+        ...(missing > 0 && explained),
+      },
       jobs: page.jobs,
       ranking: hasErrors && total !== undefined ? errorRanking(route, total) : tenants,
       actions: hasFilter ? matchLine(route, group, state, summary!) : allDead,

@@ -1,5 +1,6 @@
 // The scans of a queue's jobs: one page of matches, and the summary of all matches.
 import { Failure, request } from '../../api.ts';
+import { latest, statisticsOf } from '../../history.ts';
 import { filterOf, queryOf, type Route } from '../../route.ts';
 import { pathOf } from '../group-changes.ts';
 import type { ListedState } from '../job-pages.ts';
@@ -18,6 +19,8 @@ export interface Matches {
 }
 
 export interface Summary {
+  /** The group's count of dead jobs when the scan began. */
+  readonly deadWaiting: number;
   count: number;
   readonly causes: Map<string, number>;
   /** Together, these name exactly the jobs that `count` includes. */
@@ -32,9 +35,13 @@ export function searchQuery(route: Route, state: SearchedState): Query {
   return { ...filterOf(route), state: state === 'dead' ? 'dead,dying' : state };
 }
 
-/** The list of dead jobs changes only together with these counters. Other lists can change at any time. */
-export function versionOf({ dead, deadWaiting, dying }: Group, state: SearchedState): string | undefined {
-  return state === 'dead' ? `${dead} ${deadWaiting} ${dying}` : undefined;
+/** The list of dead jobs changes only with these counters, or with a trim. Other lists can change at any time. */
+export function versionOf(
+  { dead, deadWaiting, dying, deadLog }: Group,
+  state: SearchedState,
+): string | undefined {
+  if (state !== 'dead') return undefined;
+  return `${dead} ${deadWaiting} ${dying} ${statisticsOf(latest()!, deadLog)?.logStart}`;
 }
 
 export function matchesPlan(group: Group, query: Query, length: number, cursor?: string): ScanPlan<Matches> {
@@ -58,7 +65,13 @@ export function matchesPlan(group: Group, query: Query, length: number, cursor?:
 export function summaryPlan(group: Group, query: Query): ScanPlan<Summary> {
   return {
     id: queryOf(query),
-    start: () => ({ count: 0, causes: new Map(), selections: [], next: null }),
+    start: () => ({
+      deadWaiting: group.deadWaiting,
+      count: 0,
+      causes: new Map(),
+      selections: [],
+      next: null,
+    }),
     async addPage(total) {
       const cursor = total.next ?? undefined;
       const page = await request<SummaryPage>(
