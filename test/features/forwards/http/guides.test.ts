@@ -22,7 +22,11 @@ import { fileWith, Receiver } from './support.ts';
 
 const test = suite('features/forwards/http/guides');
 const PAGES = ['docs/guides/forwarding.md', 'docs/guides/spool.md'];
-const REFERENCE_PAGES = ['docs/reference/forwards.md', 'docs/reference/spool.md'];
+const REFERENCE_PAGES = [
+  'docs/reference/forwards.md',
+  'docs/reference/spool.md',
+  'docs/reference/kafka-forwards.md',
+];
 
 const servers = [];
 test.after.each(() => {
@@ -64,6 +68,11 @@ test('a request to the spool reaches the endpoint', async () => {
   await follow(PAGES[1], { 9000: new URL(receiver.url).port });
   const { url, body } = await until(() => receiver.requests[0]);
   assert.equal([url, String(body)], ['/api/orders', '{"id":1}']);
+});
+
+test('a forward with kafka:// fills a partitioned topic of a hub', async () => {
+  const printed = await follow('docs/guides/forward-to-kafka.md', { 8401: await freePort() });
+  assert.is(printed.at(-1), 'order 1\n');
 });
 
 test('the settings on the pages are accepted, and pages and chart know every key', () => {
