@@ -398,6 +398,15 @@ groups:
             The upstream rejected these records, or they were skipped. Delivery and writes continue.
             `sidelog forward dead {{ $labels.forward }}` lists them with the reason.
 
+      - alert: SidelogForwardRepeats
+        expr: increase(sidelog_forward_possibly_repeated_records_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Forward {{ $labels.forward }} may have sent records to Kafka twice"
+          description: >-
+            Kafka could not recognize a retry. Nothing is lost, and delivery and writes continue. Check whether the
+            topic's consumers tolerate duplicates.
+
       - alert: SidelogForwardRefused
         expr: sidelog_forward_refusals_in_a_row >= 10
         labels: { severity: critical }

@@ -107,6 +107,7 @@ const HOURS: [Course, ...string[]][] = [
   [{ [forwardIn('held')]: '1x60' }, 'ForwardStopped'],
   [{ [forwardIn('unconfigured')]: '1x60' }, 'ForwardStopped'],
   [{ sidelog_forward_dead: '0x55 1x5' }, 'ForwardDeadLetters'],
+  [{ sidelog_forward_possibly: '0x55 1x5' }, 'ForwardRepeats'],
   [{ sidelog_forward_refusals: '9x60' }],
   [{ sidelog_forward_refusals: '0x55 10x5' }, 'ForwardRefused'],
   [{ sidelog_spool_refused: '_x55 1x5' }, 'SpoolRefuses'],

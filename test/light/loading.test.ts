@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { allCommands, commandsOf } from '../../src/cli/commands.ts';
 import { ConnectionClosedError, KafkaClient } from '../kafka/support/client.ts';
 import { globSync } from '../support/glob.mjs';
-import { BUILT, cleanEnvironment, endAll, run, serve } from '../support/sidecar.ts';
+import { BUILT, cleanEnvironment, endAll, freeAddress, run, serve } from '../support/sidecar.ts';
 import { BUNDLE, LoadWatch, sourcesIn } from './loaded.ts';
 
 const test = suite('light/loading');
@@ -147,6 +147,19 @@ test('without --kafka, a Kafka client is disconnected, and only the entry point 
     watch.loaded().filter((path) => /^(kafka\/|wiring\/kafka)/.test(path)),
     ['kafka/service.ts'],
   );
+});
+
+test('only a server with a forward to Kafka loads its code, and it does not load the front', async () => {
+  const kafka = ['kafka-wire/', 'features/forwards/kafka-target/', 'features/forwards/targets/kafka/'];
+  const loadedWith = async (url: string): Promise<string[]> => {
+    const watch = new LoadWatch();
+    await (await serve({ env: watch.env, args: ['--forward', `out=${url}`] })).end();
+    return watch.loaded();
+  };
+  checkAbsent(await loadedWith('local://default'), kafka);
+  const loaded = await loadedWith(`kafka://${await freeAddress()}`);
+  assert.ok(kafka.every((prefix) => loaded.some((path) => path.startsWith(prefix))));
+  checkAbsent(loaded, ['kafka/front.ts', 'kafka/requests/']);
 });
 
 test('every command is found by its first word', async () => {

@@ -27,14 +27,13 @@ export interface TargetDriver {
 
 export function driverFor(upstream: Upstream, parts: SenderParts, ports: RunnerPorts): TargetDriver {
   const { settings, replica, clockMs } = parts;
-  const begin = (row: ForwardRow): void => warnOfPossibleDoubles(parts, row);
   switch (upstream.kind) {
     case 'http':
       return {
         sender: new HttpSender(parts, upstream),
         letterSender: httpLetterSender(parts, upstream),
         runAhead: replica.context.offsite?.holdsAcks === true ? new RunAhead(replica) : undefined,
-        begin,
+        begin: (row) => warnOfPossibleDoubles(parts, row),
       };
     case 'sidelog': {
       const check = new UpstreamCheck(ports.deadlines, clockMs);
@@ -43,6 +42,6 @@ export function driverFor(upstream: Upstream, parts: SenderParts, ports: RunnerP
       return { sender, letterSender: new SidelogLetterSender(parts, upstream), check, watch };
     }
     case 'kafka':
-      return { ...upstream.createDriver(parts, ports), begin };
+      return upstream.createDriver(parts, ports);
   }
 }

@@ -7,6 +7,7 @@ import type { Disk, DiskFile } from '../../index/disk.ts';
 import { type Control, ControlType, decodeControl, encodeControl } from '../../replica/control.ts';
 import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
 import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
+import { KAFKA_ROUNDS } from '../../replica/modules/forwards/kafka-rounds.ts';
 import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import { HANDOFFS } from '../../replica/modules/handoffs.ts';
 import { CRONS } from '../../replica/modules/schedules/crons.ts';
@@ -23,7 +24,7 @@ import { beginLog, openOffline, stateAt } from '../offline.ts';
 import { type LogCopy, verifyCopy } from './log-copy.ts';
 
 /** The state modules that record which records have been consumed. */
-const CONSUMER_MODULES: ReadonlySet<number> = new Set([GROUPS.id, FORWARDS.id, HANDOFFS.id]);
+const CONSUMER_MODULES: ReadonlySet<number> = new Set([GROUPS.id, FORWARDS.id, KAFKA_ROUNDS.id, HANDOFFS.id]);
 const NOOP: Control = { type: ControlType.NOOP };
 
 /**

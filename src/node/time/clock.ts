@@ -263,6 +263,12 @@ export class TrustedClock {
     return Math.round(this.#aheadMs);
   }
 
+  /** False while the wall clock, or the one that most servers agree on, has never been set. */
+  get isSet(): boolean {
+    if (!this.#fresh) this.#read();
+    return this.#wallMs + (this.#agreedAheadMs ?? 0) >= CLOCK_SET_MS;
+  }
+
   /** True while the wall clock is not believed. */
   get suspect(): boolean {
     return this.#suspect || Boolean(this.#agreedAheadMs);

@@ -14,8 +14,17 @@ export function kafkaClusterOf(
   tls: () => TlsOptions,
 ): KafkaCluster {
   const { timeoutMs, allowsPlaintext, usesTls, isCompressed } = options;
+  const areConfigsOptional = options.settings.kafka!.keepsTimes;
   const secrets = { tls: usesTls ? tls : null, login: saslLoginOf(options) };
-  return new KafkaCluster({ addresses, topic, timeoutMs, allowsPlaintext, isCompressed, ...secrets });
+  return new KafkaCluster({
+    addresses,
+    topic,
+    timeoutMs,
+    allowsPlaintext,
+    isCompressed,
+    areConfigsOptional,
+    ...secrets,
+  });
 }
 
 export function buildKafkaUpstream(

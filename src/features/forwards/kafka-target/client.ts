@@ -37,11 +37,15 @@ export interface KafkaClient {
   /** Never creates the topic. */
   describe(): Promise<TopicDescription>;
   newProducer(destination: Destination): Promise<ProducerId>;
-  /** Sends each batch once, with `acks=all`. Resolves with a response for each, in order, and never rejects. */
+  /**
+   * Sends each batch once, with `acks=all`, if `maySend` still allows it when its connection is ready. Resolves with a response
+   * for each batch, in order, and never rejects.
+   */
   produce(
     destination: Destination,
     producer: ProducerId | null,
     batches: readonly OutgoingBatch[],
+    maySend: () => boolean,
   ): Promise<BatchResponse[]>;
   /** Ends all requests in flight. Called once, at shutdown. */
   close(): void;

@@ -5,6 +5,7 @@
 // - After a round in which any batch was not acknowledged, that id is dropped.
 // - A record becomes a dead letter only if Kafka has refused it alone, while it was at the position.
 import { isDeepStrictEqual } from 'node:util';
+import { KafkaCode } from '../../../kafka-wire/errors.ts';
 import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
 import { Partitioner, recordsAhead, type Span } from '../../../replica/modules/forwards/kafka-rounds.ts';
 import { LogRecords } from '../../../replica/records/log-records.ts';
@@ -17,7 +18,7 @@ import { TRIMMED } from '../source.ts';
 import { placementAt } from './placement.ts';
 import type { Producer } from './producer.ts';
 import { type RecordRange, readRange } from './records.ts';
-import { failureOf, rejectionOf } from './responses.ts';
+import { failureOf, hasKafkaCode, rejectionOf } from './responses.ts';
 import {
   abandonRound,
   type Batch,
@@ -54,6 +55,16 @@ export class KafkaSender implements Sender {
     this.#session = session;
     this.#sizing = sizing;
     this.#log = new LogRecords(parts.replica, { chunksMax: CHUNKS_MAX });
+  }
+
+  /** Called once, before the first step. */
+  begin({ name: forward, position, formerOrigins: [former] }: ForwardRow): void {
+    const { span } = this.#session.stored;
+    if (span?.round != null) this.#session.noteProducer(span.destination, span.round.producer);
+    // The original of a restored log may have sent its backlog. That cannot be known, so these records are not counted.
+    if (former === undefined || position >= former.end) return;
+    const { context, name: log } = this.#parts.replica;
+    context.logEvent('warn', 'forward may repeat records', { forward, log, records: former.end - position });
   }
 
   async step(row: ForwardRow): Promise<Idle | null> {
@@ -115,7 +126,7 @@ export class KafkaSender implements Sender {
     assert(round.end <= this.#parts.replica.committedEnd, 'a round has only committed records');
     const records = await readRange(this.#log, span.start, round.end, Infinity);
     if (!this.#parts.position.isAt(row)) return;
-    this.#flight = resumeRound(span, round, records, this.#session.encodingFor(topic));
+    this.#flight = resumeRound(span, round, records, this.#session.encodingFor(topic, round));
     if (this.#flight === null) this.#abandon(row, span);
   }
 
@@ -171,7 +182,11 @@ export class KafkaSender implements Sender {
     const producer = this.#producer;
     this.#producer = null;
     replica.modules.flushNow();
-    this.#session.store({ span: flight?.span ?? span, ...counts });
+    const opened = flight && {
+      span: flight.span,
+      topic: { destination: flight.span.destination, partitionCount: flight.span.placement.partitionCount },
+    };
+    this.#session.store({ span, ...counts, ...opened });
     if (next > row.position) position.advance(row, next);
     this.#producer = producer;
     this.#flight = flight;
@@ -180,7 +195,7 @@ export class KafkaSender implements Sender {
   async #send(row: ForwardRow, topic: Topic, flight: Flight): Promise<void> {
     const { position, backoff, clockMs } = this.#parts;
     const pending = flight.batches.filter(({ isPending }) => isPending);
-    this.#countRepeats(topic, flight, pending);
+    this.#countRepeats(flight, pending);
     await this.#session.commit();
     // The description may have become stale during a long wait for the commit.
     if (!position.isAt(row) || clockMs() >= topic.untilMs) return;
@@ -188,7 +203,8 @@ export class KafkaSender implements Sender {
     if (pending.length > 0) await this.#attempt(topic, flight, pending);
     const failed = flight.batches.find(({ isPending }) => isPending);
     if (failed !== undefined) return this.#fail(failed);
-    if (flight.batches.some(({ verdict }) => verdict !== 'acknowledged')) return this.#split(row, flight);
+    if (flight.batches.some(({ verdict }) => verdict !== 'acknowledged'))
+      return this.#split(row, topic, flight);
     backoff.succeeded();
     if (flight.batches.length > 0) this.#parts.refusals.accepted();
     this.#sizing.delivered(
@@ -200,11 +216,10 @@ export class KafkaSender implements Sender {
   }
 
   /** Counts the records of the retries that Kafka may store a second time. The count commits before they are sent. */
-  #countRepeats(topic: Topic, { span }: Flight, pending: readonly Batch[]): void {
+  #countRepeats({ span }: Flight, pending: readonly Batch[]): void {
     const session = this.#session;
-    const encoding = session.encodingFor(topic);
     const repeats = pending.filter(
-      (batch) => batch.isInDoubt && !session.recognizesRetry(span.round, batch.newestMs, encoding),
+      (batch) => batch.isInDoubt && !session.recognizesRetry(span.round, batch.newestMs),
     );
     if (repeats.length === 0) return;
     session.store({ possiblyRepeated: repeats.reduce((sum, { offsets }) => sum + offsets.length, 0) });
@@ -214,16 +229,22 @@ export class KafkaSender implements Sender {
   async #attempt(topic: Topic, { span, records }: Flight, pending: readonly Batch[]): Promise<void> {
     const session = this.#session;
     assert(isDeepStrictEqual(session.committed.span, span), 'a round is committed before it is sent');
-    const encoding = session.encodingFor(topic);
+    const encoding = session.encodingFor(topic, span.round);
     const outgoing = pending.map((batch) => {
       const { retimed, ...encoded } = records.encode(batch.offsets, batch.size, encoding);
       batch.retimed = retimed;
+      batch.aheadMs = encoded.maxTimestamp - encoding.nowMs;
       return { ...encoded, partition: batch.partition, sequence: batch.sequence };
     });
     if (pending.some(({ newestMs }) => encoding.nowMs - newestMs > OLD_RECORD_MS))
       this.#warnOfRetention(topic);
     const responses = await session.produce(span.destination, span.round.producer, outgoing);
     for (const [at, batch] of pending.entries()) batch.receive(responses[at]!);
+    const gap = pending.find(
+      ({ response, sequence, wasInDoubt }) =>
+        sequence > 0 && !wasInDoubt && hasKafkaCode(response, KafkaCode.OUT_OF_ORDER_SEQUENCE_NUMBER),
+    );
+    if (gap !== undefined) this.#warnOfGap(topic, gap);
   }
 
   #fail({ partition, response }: Batch): void {
@@ -248,7 +269,7 @@ export class KafkaSender implements Sender {
   }
 
   /** Ends a round in which every batch has a final response, but not all were acknowledged. */
-  #split(row: ForwardRow, flight: Flight): void {
+  #split(row: ForwardRow, topic: Topic, flight: Flight): void {
     const { position, refusals, backoff } = this.#parts;
     this.#producer = null;
     if (!position.isAt(row)) return;
@@ -262,6 +283,7 @@ export class KafkaSender implements Sender {
       return;
     }
     backoff.succeeded();
+    if (this.#session.lowersAfter(response, first.aheadMs, topic)) return;
     this.#sizing.refused(first);
     if (offsets.length > 1) return;
     const rejection = rejectionOf(response);
@@ -269,8 +291,18 @@ export class KafkaSender implements Sender {
     position.giveUp(position.row, { next: rest.position + 1, ...rejection });
   }
 
-  #warnOfRetention({ configs, destination }: Topic): void {
-    if (configs !== null || this.#hasWarnedOfRetention || this.#session.settings.keepsTimes) return;
+  /** The partition had acknowledged every earlier sequence number of this producer, and now expects one of them. */
+  #warnOfGap({ destination }: Topic, { partition }: Batch): void {
+    const { failures, settings } = this.#parts;
+    failures.warn(
+      'Kafka has lost records of a forward',
+      `partition ${partition} of ${destination.topic} lacks records that it has acknowledged, as after an unclean leader election`,
+      `To send all records that the log still has again, run "sidelog forward move ${settings.name} earliest"`,
+    );
+  }
+
+  #warnOfRetention({ rules, destination }: Topic): void {
+    if (!rules.isRetentionAssumed || this.#hasWarnedOfRetention) return;
     this.#hasWarnedOfRetention = true;
     this.#parts.failures.warn(
       'forward cannot read the retention of its topic',

@@ -15,7 +15,7 @@ import { ForwardError } from '../retries.ts';
 import type { BatchResponse } from './client.ts';
 import { isSameDestination, partitionOf, placementAt } from './placement.ts';
 import type { Producer } from './producer.ts';
-import { RecordRange } from './records.ts';
+import { attemptOf, RecordRange } from './records.ts';
 import { failureOf, rejectionOf, verdictOf } from './responses.ts';
 import type { KafkaSession, Topic } from './session.ts';
 
@@ -29,6 +29,10 @@ export class KafkaLetterSender implements LetterSender {
 
   constructor(session: KafkaSession) {
     this.#session = session;
+  }
+
+  get unfinished(): number | undefined {
+    return this.#session.stored.letter?.letter;
   }
 
   /** Kafka cannot be asked which records it has, but it recognizes the retry of the stored batch. */
@@ -50,20 +54,24 @@ export class KafkaLetterSender implements LetterSender {
     const topic = await session.topic();
     const { records, digest } = rangeOf(letter);
     const stored = session.stored.letter;
-    const isRetry = stored?.digest === digest && this.#canRetry(stored, topic);
-    const producer = isRetry ? null : await this.#open(digest, records, topic);
+    const isStored = stored?.digest === digest;
+    // A skipped record may have been in a batch that Kafka has stored.
+    const mayBeInKafka = isStored ? this.#isInDoubt : letter.reason === 'skipped';
+    const isRetry = isStored && this.#canRetry(stored, topic);
+    const producer = isRetry ? null : await this.#open(letter.letter, digest, records, topic, mayBeInKafka);
     const batch = session.stored.letter!;
-    if (this.#isInDoubt && !session.recognizesRetry(batch, records.timeMs, session.encodingFor(topic)))
-      this.#countRepeat();
+    if (this.#isInDoubt && !session.recognizesRetry(batch, records.timeMs)) this.#countRepeat();
     await session.commit();
     assert(session.committed.letter?.digest === digest, 'a dead letter is committed before it is sent');
-    const { retimed, ...encoded } = records.encode([records.start], 0, session.encodingFor(topic));
+    const encoding = session.encodingFor(topic, batch);
+    const { retimed, ...encoded } = records.encode([records.start], 0, encoding);
     const { destination, partition, sequence } = batch;
     const [response] = await session.produce(destination, batch.producer, [
       { ...encoded, partition, sequence },
     ]);
     if (verdictOf(response!) === 'acknowledged') this.#producer = producer;
-    return this.#settle(partition, response!, retimed);
+    const isLowered = session.lowersAfter(response!, encoded.maxTimestamp - encoding.nowMs, topic);
+    return this.#settle(partition, response!, retimed, isLowered);
   }
 
   #canRetry({ destination, partition, producer }: LetterBatch, topic: Topic): boolean {
@@ -74,7 +82,13 @@ export class KafkaLetterSender implements LetterSender {
   }
 
   /** Stores a new batch, and returns its producer. */
-  async #open(digest: string, records: RecordRange, topic: Topic): Promise<Producer> {
+  async #open(
+    letter: number,
+    digest: string,
+    records: RecordRange,
+    topic: Topic,
+    mayBeInKafka: boolean,
+  ): Promise<Producer> {
     const session = this.#session;
     const { destination, hasLeader } = topic;
     const known = this.#producer;
@@ -83,8 +97,9 @@ export class KafkaLetterSender implements LetterSender {
     const placement = placementAt(records.start, Partitioner[session.settings.partitioner], hasLeader);
     const partition = partitionOf(records.reader, placement);
     const sequence = producer.take(partition, 1);
-    const openedAt = session.encodingFor(topic).nowMs;
-    session.store({ letter: { digest, destination, openedAt, producer: producer.id, partition, sequence } });
+    const attempt = { ...attemptOf(session.encodingFor(topic)), producer: producer.id };
+    const batch = { letter, digest, destination, ...attempt, partition, sequence };
+    session.store({ letter: batch, possiblyRepeated: Number(mayBeInKafka) });
     this.#isInDoubt = false;
     return producer;
   }
@@ -94,7 +109,7 @@ export class KafkaLetterSender implements LetterSender {
     this.#isInDoubt = false;
   }
 
-  #settle(partition: number, response: BatchResponse, retimed: number): Outcome {
+  #settle(partition: number, response: BatchResponse, retimed: number, isLowered: boolean): Outcome {
     const verdict = verdictOf(response);
     // An acknowledged dead letter is sent again if the queue's commit fails, so its batch stays stored.
     this.#isInDoubt ||= verdict === 'unknown' || verdict === 'acknowledged';
@@ -104,7 +119,7 @@ export class KafkaLetterSender implements LetterSender {
     }
     if (verdict === 'refused' || verdict === 'unsequenced')
       this.#session.store({ letter: null, possiblyRepeated: Number(this.#isInDoubt) });
-    if (verdict === 'refused' && response.kind === 'response')
+    if (verdict === 'refused' && !isLowered && response.kind === 'response')
       return { kind: 'rejected', rejection: rejectionOf(response) };
     return { kind: 'failed', failure: failureOf(partition, response), status: null, isOverload: false };
   }

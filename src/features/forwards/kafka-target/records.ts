@@ -7,6 +7,7 @@ import { type LogRecords, READ_AHEAD_SIZE } from '../../../replica/records/log-r
 import { UnreadableError } from '../../../replica/records/unpack.ts';
 import { assert } from '../../../wire/assert.ts';
 import { APPEND_TIME_HEADER, NODE_HEADER } from '../../../wire/forwards/stamps.ts';
+import { NONE } from '../../../wire/limits.ts';
 import { RecordReader } from '../../../wire/record.ts';
 import type { OutgoingBatch } from './client.ts';
 import { ORIGINAL_TIME_HEADER, type TimeRules, timeToSend } from './times.ts';
@@ -22,6 +23,11 @@ export interface Encoding {
   readonly nowMs: number;
   /** The node's name if the forward stamps its records. */
   readonly stamp: string | null;
+}
+
+/** Returns what a stored batch must keep of its first encoding, so that Kafka accepts its retries too. */
+export function attemptOf({ nowMs, rules }: Encoding): { openedAt: number; aheadMsMax: number } {
+  return { openedAt: nowMs, aheadMsMax: rules.aheadMsMax === Infinity ? NONE : rules.aheadMsMax };
 }
 
 export interface EncodedRecords extends Omit<OutgoingBatch, 'partition' | 'sequence'> {
@@ -120,7 +126,7 @@ export async function readRange(
 ): Promise<RecordRange> {
   const chunks: Chunk[] = [];
   let next = start;
-  for (let size = 0; next < end && size < sizeMax;) {
+  for (let size = 0; next < end && (next === start || size < sizeMax);) {
     const chunk = await log.loadChunk(next, READ_AHEAD_SIZE);
     if (chunk.fault !== '' && next === start) throw new UnreadableError(chunk.end, chunk.fault);
     if (chunk.fault !== '') break;

@@ -31,7 +31,8 @@ const VERDICTS: ReadonlyMap<number, Verdict> = new Map([
   [KafkaCode.CLUSTER_AUTHORIZATION_FAILED, 'not stored'],
 ]);
 
-const NO_IDEMPOTENCE = "If the service has no idempotent producers, set the forward's idempotence to false";
+export const NO_IDEMPOTENCE =
+  "If the service has no idempotent producers, set the forward's idempotence to false";
 const REPLICAS = "Restart the partition's brokers, or check the topic's min.insync.replicas";
 
 const ADVICE: ReadonlyMap<number, string> = new Map([
@@ -53,9 +54,14 @@ export function verdictOf(response: BatchResponse): Verdict {
   return VERDICTS.get(response.code) ?? 'unknown';
 }
 
+export function hasKafkaCode(response: BatchResponse | null, code: number): boolean {
+  return response?.kind === 'response' && response.code === code;
+}
+
 export function isAboutSize(response: BatchResponse): boolean {
-  const code = response.kind === 'response' ? response.code : null;
-  return code === KafkaCode.MESSAGE_TOO_LARGE || code === KafkaCode.RECORD_LIST_TOO_LARGE;
+  return [KafkaCode.MESSAGE_TOO_LARGE, KafkaCode.RECORD_LIST_TOO_LARGE].some((code) =>
+    hasKafkaCode(response, code),
+  );
 }
 
 export function nameOfCode(code: number): string {

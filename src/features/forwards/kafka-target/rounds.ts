@@ -11,7 +11,7 @@ import { assert } from '../../../wire/assert.ts';
 import type { BatchResponse, TopicDescription } from './client.ts';
 import { isSameDestination, partitionOf } from './placement.ts';
 import type { Producer } from './producer.ts';
-import type { Encoding, RecordRange } from './records.ts';
+import { attemptOf, type Encoding, type RecordRange } from './records.ts';
 import { type Verdict, verdictOf } from './responses.ts';
 
 /** This keeps a span within the size of one change. */
@@ -39,6 +39,10 @@ export class Batch {
   response: BatchResponse | null = null;
   /** True if an attempt may have stored the batch, and its records have not been counted as repeated since. */
   isInDoubt = false;
+  /** Like `isInDoubt`, but never reset. */
+  wasInDoubt = false;
+  /** How far the highest timestamp of the last attempt was ahead. */
+  aheadMs = 0;
   /** The number of timestamps that the last attempt replaced. */
   retimed = 0;
 
@@ -59,7 +63,12 @@ export class Batch {
   receive(response: BatchResponse): void {
     assert(this.isPending, 'a batch is not sent again after a final response');
     this.response = response;
-    this.isInDoubt ||= this.verdict === 'unknown';
+    if (this.verdict === 'unknown') this.doubt();
+  }
+
+  doubt(): void {
+    this.isInDoubt = true;
+    this.wasInDoubt = true;
   }
 }
 
@@ -151,7 +160,7 @@ export function openRound(
     sequence,
     count: offsets.length,
   }));
-  const round = { end, openedAt: encoding.nowMs, producer: producer.id, batches: stored };
+  const round = { end, ...attemptOf(encoding), producer: producer.id, batches: stored };
   return { span: { ...span, end: span.end === Infinity ? end : span.end, round }, records, batches };
 }
 
@@ -172,7 +181,7 @@ export function resumeRound(
     return null;
   for (const [at, batch] of batches.entries()) {
     batch.sequence = round.batches[at]!.sequence;
-    batch.isInDoubt = true;
+    batch.doubt();
   }
   return { span: { ...span, round }, records, batches };
 }

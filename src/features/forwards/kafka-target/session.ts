@@ -1,4 +1,5 @@
 // What a forward's two senders share during one term: the topic's description, the quota, and the stored row.
+import { KafkaCode } from '../../../kafka-wire/errors.ts';
 import { HEADER_SIZE } from '../../../kafka-wire/format.ts';
 import type { ActiveVersion } from '../../../node/active-version.ts';
 import {
@@ -11,6 +12,7 @@ import {
 } from '../../../replica/modules/forwards/kafka-rounds.ts';
 import { assert, InvariantError } from '../../../wire/assert.ts';
 import { ErrorCode, hasCode } from '../../../wire/errors.ts';
+import { NONE } from '../../../wire/limits.ts';
 import { parsePartitionName } from '../../../wire/partitions.ts';
 import { ForwardError } from '../retries.ts';
 import type { RunnerPorts } from '../runner.ts';
@@ -20,14 +22,17 @@ import type { BatchResponse, KafkaClient, OutgoingBatch, TopicDescription } from
 import { isSameDestination } from './placement.ts';
 import { Producer } from './producer.ts';
 import type { Encoding } from './records.ts';
-import { verdictOf } from './responses.ts';
+import { hasKafkaCode, NO_IDEMPOTENCE, verdictOf } from './responses.ts';
 import { BATCH_SIZE_MAX } from './sizing.ts';
-import { isRemembered, type TimeRules, timeRulesOf } from './times.ts';
+import { AheadLimit, isRemembered, type TimeRules, timeRulesOf } from './times.ts';
 
 /** The topic is described again after this long, to notice new partitions and a shorter retention. */
 const DESCRIBE_EVERY_MS = 30_000;
 /** A broker may lag behind a topic's growth, so a lower partition count is accepted only after this long. */
 const SHRINK_AFTER_MS = 30_000;
+/** The smallest batch has one record of seven bytes. */
+const BATCH_SIZE_MIN = HEADER_SIZE + 7;
+const PRODUCER_IDS_REMEMBERED = 64;
 
 export const SIZE_CONFIG = 'max.message.bytes';
 
@@ -40,7 +45,7 @@ export interface Topic extends TopicDescription {
 }
 
 /** A change of the stored row. The two counts are added to the totals. */
-export type RowChange = Partial<Pick<KafkaRow, 'span' | 'letter' | 'possiblyRepeated' | 'retimed'>>;
+export type RowChange = Partial<Pick<KafkaRow, 'topic' | 'span' | 'letter' | 'possiblyRepeated' | 'retimed'>>;
 
 /** Unless noted, the asynchronous methods reject with ForwardError or ProtocolError. */
 export class KafkaSession {
@@ -48,6 +53,9 @@ export class KafkaSession {
   readonly #parts: SenderParts;
   readonly #ports: RunnerPorts;
   readonly #client: KafkaClient;
+  readonly #aheadLimit = new AheadLimit();
+  /** The latest producer ids that this session has received. */
+  readonly #assigned: { readonly destination: Destination; readonly producer: ProducerId | null }[] = [];
   #topic: Topic | null = null;
   #isStale = false;
   #shrunkSinceMs: number | null = null;
@@ -99,45 +107,77 @@ export class KafkaSession {
   /** Returns a recent description. It is requested again after every failure. */
   async topic(): Promise<Topic> {
     const { clockMs } = this.#parts;
+    this.#requireClock();
     if (this.#topic !== null && !this.#isStale && clockMs() < this.#topic.untilMs) return this.#topic;
     await this.#requireVersion();
-    const described = await this.#call(() => this.#client.describe());
+    const described = await this.#call(() => this.#client.describe()).catch((error: unknown) => {
+      this.#shrunkSinceMs = null;
+      throw error;
+    });
     this.#refuseLoop(described.destination);
     this.#refuseShrinking(described);
-    const { configs } = described;
-    const sizeMax = Number(configs?.get(SIZE_CONFIG));
+    // A config that the cluster no longer reports is more likely to have its last value than the default.
+    const known =
+      this.#topic !== null && isSameDestination(this.#topic.destination, described.destination)
+        ? this.#topic.configs
+        : null;
+    const configs = new Map([...(known ?? []), ...(described.configs ?? [])]);
+    const batchSizeMax = batchSizeMaxOf(configs);
     this.#isStale = false;
     this.#topic = {
       ...described,
+      configs,
       rules: timeRulesOf(configs, this.settings.keepsTimes),
-      batchSizeMax: sizeMax > 0 ? sizeMax - HEADER_SIZE : BATCH_SIZE_MAX,
+      batchSizeMax,
       untilMs: clockMs() + DESCRIBE_EVERY_MS,
     };
     return this.#topic;
   }
 
   async newProducer(destination: Destination): Promise<Producer> {
-    const id = this.settings.isIdempotent
-      ? await this.#call(() => this.#client.newProducer(destination))
-      : null;
-    return new Producer(id, destination);
+    if (!this.settings.isIdempotent) return new Producer(null, destination);
+    const producer = await this.#call(() => this.#client.newProducer(destination));
+    // Some releases of Kafka could assign an id twice. It would drop the first batches under that id.
+    const { letter } = this.stored;
+    const isReused = [...this.#assigned, ...(letter === null ? [] : [letter])].some(
+      (used) => used.producer?.id === producer.id && isSameDestination(used.destination, destination),
+    );
+    if (isReused)
+      throw new ForwardError('retrying', `Kafka has assigned a producer id twice. ${NO_IDEMPOTENCE}`);
+    this.noteProducer(destination, producer);
+    return new Producer(producer, destination);
   }
 
-  /** Describes an attempt that starts now. */
-  encodingFor({ rules }: Topic): Encoding {
-    const { replica, settings } = this.#parts;
+  /** Prevents `newProducer` from accepting this id. */
+  noteProducer(destination: Destination, producer: ProducerId | null): void {
+    if (this.#assigned.push({ destination, producer }) > PRODUCER_IDS_REMEMBERED) this.#assigned.shift();
+  }
+
+  /** Describes an attempt that starts now: at a stored batch, or at a new one. */
+  encodingFor({ rules }: Topic, stored?: { readonly aheadMsMax: number }): Encoding {
+    const { replica, settings, clockMs } = this.#parts;
     const { clock, nodeName } = replica.context;
-    // A forward jump that is not confirmed yet counts, because a timestamp that is too low can lose the record.
-    return { rules, nowMs: clock.latestMs(), stamp: settings.stamps ? nodeName : null };
+    const limitMs = stored?.aheadMsMax ?? this.#aheadLimit.at(clockMs());
+    return {
+      rules: { ...rules, aheadMsMax: limitMs === NONE ? Infinity : limitMs },
+      // A forward jump that is not confirmed yet counts, because a timestamp that is too low can lose the record.
+      nowMs: clock.latestMs(),
+      stamp: settings.stamps ? nodeName : null,
+    };
+  }
+
+  /** Returns true if Kafka has refused a timestamp from the future, which the next new batch will lower. */
+  lowersAfter(response: BatchResponse | null, aheadMs: number, { rules }: Topic): boolean {
+    return (
+      hasKafkaCode(response, KafkaCode.INVALID_TIMESTAMP) &&
+      this.#aheadLimit.refused(aheadMs, rules, this.#parts.clockMs())
+    );
   }
 
   /** Whether Kafka would recognize a retry of a batch that it has stored. */
-  recognizesRetry(
-    sent: { producer: ProducerId | null; openedAt: number },
-    newestMs: number,
-    encoding: Encoding,
-  ): boolean {
-    return sent.producer !== null && isRemembered(newestMs, sent.openedAt, encoding.rules, encoding.nowMs);
+  recognizesRetry(sent: { producer: ProducerId | null; openedAt: number }, newestMs: number): boolean {
+    const nowMs = this.#parts.replica.context.clock.latestMs();
+    return sent.producer !== null && isRemembered(newestMs, sent.openedAt, nowMs);
   }
 
   /** Makes one attempt, and pauses the forward for as long as a broker's quota asks. */
@@ -146,7 +186,9 @@ export class KafkaSession {
     producer: ProducerId | null,
     batches: readonly OutgoingBatch[],
   ): Promise<BatchResponse[]> {
-    const responses = await this.#call(() => this.#client.produce(destination, producer, batches));
+    const responses = await this.#call(() =>
+      this.#client.produce(destination, producer, batches, this.#parts.maySend),
+    );
     assert(responses.length === batches.length, 'each batch has a response');
     for (const response of responses) {
       if (response.kind === 'response') this.#parts.backoff.pause(response.throttleMs);
@@ -169,6 +211,12 @@ export class KafkaSession {
     }
   }
 
+  #requireClock(): void {
+    if (this.settings.keepsTimes || this.#ports.service.parts.context.clock.isSet) return;
+    const problem = "this host's clock is not set, and Kafka would delete records with its dates at once";
+    throw new ForwardError('held', `${problem}: set the clock`);
+  }
+
   #refuseLoop({ clusterId, topic }: Destination): void {
     const { log } = this.#parts.settings;
     if (clusterId !== this.#ports.service.parts.cluster.clusterId.toString('base64url')) return;
@@ -178,12 +226,12 @@ export class KafkaSession {
   }
 
   #refuseShrinking({ destination, hasLeader }: TopicDescription): void {
-    const { span } = this.stored;
+    const { topic } = this.stored;
     const countAt = (other: Destination, count: number): number =>
       isSameDestination(other, destination) ? count : 0;
     const known = Math.max(
       this.#topic === null ? 0 : countAt(this.#topic.destination, this.#topic.hasLeader.length),
-      span === null ? 0 : countAt(span.destination, span.placement.partitionCount),
+      topic === null ? 0 : countAt(topic.destination, topic.partitionCount),
     );
     const nowMs = this.#parts.clockMs();
     this.#shrunkSinceMs = hasLeader.length < known ? (this.#shrunkSinceMs ?? nowMs) : null;
@@ -204,4 +252,15 @@ export class KafkaSession {
       throw new ForwardError('retrying', (error as Error).message);
     }
   }
+}
+
+/** @throws ForwardError if no record fits, because the whole backlog would otherwise become dead letters */
+function batchSizeMaxOf(configs: ReadonlyMap<string, string>): number {
+  const text = configs.get(SIZE_CONFIG) ?? '';
+  if (!/^\d+$/.test(text)) return BATCH_SIZE_MAX;
+  if (Number(text) >= BATCH_SIZE_MIN) return Number(text) - HEADER_SIZE;
+  throw new ForwardError(
+    'held',
+    `the topic's ${SIZE_CONFIG} is ${Number(text)}, which admits no record: raise it`,
+  );
 }

@@ -2,8 +2,10 @@
 //
 // Kafka judges retention by the records' own timestamps, so it may delete an old backlog directly after it has
 // acknowledged it.
+import { NONE } from '../../../wire/limits.ts';
 
 const HOUR_MS = 3_600_000;
+const AHEAD_LIMIT_LIFE_MS = HOUR_MS;
 /** Kafka's defaults apply to a topic whose configs cannot be read. */
 const RETENTION_MS_DEFAULT = 7 * 24 * HOUR_MS;
 const AHEAD_MS_DEFAULT = HOUR_MS;
@@ -27,13 +29,14 @@ export const TIME_CONFIGS: readonly string[] = [
 export interface TimeRules {
   readonly ageMsMax: number;
   readonly aheadMsMax: number;
-  /** True if the broker replaces each timestamp with its own time. */
-  readonly isStampedByBroker: boolean;
+  /** True if `ageMsMax` rests on the default retention, because the topic's is unknown. */
+  readonly isRetentionAssumed: boolean;
 }
 
 export function timeRulesOf(configs: ReadonlyMap<string, string> | null, keepsTimes: boolean): TimeRules {
   const isStampedByBroker = configs?.get('message.timestamp.type') === 'LogAppendTime';
-  if (keepsTimes || isStampedByBroker) return { ageMsMax: Infinity, aheadMsMax: Infinity, isStampedByBroker };
+  if (keepsTimes || isStampedByBroker)
+    return { ageMsMax: Infinity, aheadMsMax: Infinity, isRetentionAssumed: false };
   const limit = (name: string): number | undefined => {
     const text = configs?.get(name) ?? '';
     if (!/^-?\d+$/.test(text)) return undefined;
@@ -47,8 +50,8 @@ export function timeRulesOf(configs: ReadonlyMap<string, string> | null, keepsTi
   const afterMs = limit('message.timestamp.after.max.ms') ?? differenceMs ?? AHEAD_MS_DEFAULT;
   return {
     ageMsMax: Math.floor(Math.min(retentionMs, beforeMs) / 2),
-    aheadMsMax: Math.min(afterMs, differenceMs ?? Infinity) * AHEAD_SHARE,
-    isStampedByBroker,
+    aheadMsMax: Math.floor(Math.min(afterMs, differenceMs ?? Infinity) * AHEAD_SHARE),
+    isRetentionAssumed: deletes && limit('retention.ms') === undefined,
   };
 }
 
@@ -62,9 +65,28 @@ export function timeToSend(timeMs: number, rules: TimeRules, nowMs: number): num
  * Whether Kafka still recognizes a batch that it may have stored since `openedAt`. It forgets a producer whose newest
  * timestamp is a day old. `newestMs` is the highest original timestamp in the batch.
  */
-export function isRemembered(newestMs: number, openedAt: number, rules: TimeRules, nowMs: number): boolean {
-  const storedMs = rules.isStampedByBroker
-    ? openedAt
-    : Math.min(openedAt, timeToSend(newestMs, rules, openedAt));
-  return nowMs - storedMs < PRODUCER_LIFE_MS;
+export function isRemembered(newestMs: number, openedAt: number, nowMs: number): boolean {
+  return nowMs - Math.min(openedAt, newestMs) < PRODUCER_LIFE_MS;
+}
+
+/**
+ * Decides how far ahead a timestamp may be. If this node's clock is behind, lowering a correct timestamp could make Kafka
+ * delete the record. A timestamp is therefore lowered only after Kafka has refused one that was about as far ahead.
+ */
+export class AheadLimit {
+  #limitMs = NONE;
+  #untilMs = 0;
+
+  /** Returns NONE if there is no limit. `monotonicMs` is the current time on that clock. */
+  at(monotonicMs: number): number {
+    return monotonicMs < this.#untilMs ? this.#limitMs : NONE;
+  }
+
+  /** Notes a refused batch whose highest timestamp was `aheadMs` ahead. Returns false if lowering cannot help. */
+  refused(aheadMs: number, rules: TimeRules, monotonicMs: number): boolean {
+    if (aheadMs <= rules.aheadMsMax) return false;
+    this.#limitMs = Math.max(rules.aheadMsMax, Math.floor(aheadMs / 2));
+    this.#untilMs = monotonicMs + AHEAD_LIMIT_LIFE_MS;
+    return true;
+  }
 }

@@ -13,10 +13,8 @@ export function kafkaUpstream(client: KafkaClient): KafkaUpstream {
       const session = new KafkaSession(parts, ports, client);
       const forwardCount = ports.configured.filter(({ kafka }) => kafka !== undefined).length;
       const sizing = new RoundSizing(session.settings.timeoutMs, forwardCount);
-      return {
-        sender: new KafkaSender(parts, session, sizing),
-        letterSender: new KafkaLetterSender(session),
-      };
+      const sender = new KafkaSender(parts, session, sizing);
+      return { sender, letterSender: new KafkaLetterSender(session), begin: (row) => sender.begin(row) };
     },
     close: () => client.close(),
   };

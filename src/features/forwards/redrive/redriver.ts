@@ -111,7 +111,9 @@ export class Redriver {
 
   async #sendNext(log: LetterLog): Promise<void> {
     const { position, rateLimit, clockMs, maySend } = this.#parts;
-    const letters = await this.#takeNext(log);
+    const { unfinished } = this.#sender;
+    const first = unfinished === undefined ? null : await this.#takeQueued(log, unfinished);
+    const letters = first === null ? await this.#takeNext(log) : [first];
     const sending: Promise<unknown>[] = [];
     for (const letter of letters) {
       if (this.#outcomes.has(letter.letter)) continue;
@@ -121,6 +123,15 @@ export class Redriver {
     await Promise.all(sending);
     if (this.#outcomes.size > 0) this.#settle(log, letters);
     else if (clockMs() < rateLimit.nextMs) await this.#alarm.sleep(rateLimit.nextMs);
+  }
+
+  /** Returns the dead letter at this offset if it is queued. */
+  async #takeQueued(log: LetterLog, offset: number): Promise<OwnLetter | null> {
+    const { position } = this.#parts;
+    if (offset >= log.end || !rules.isQueued(position.redrive, { letter: offset, kind: 'ordinary' }))
+      return null;
+    const letter = await log.letterAt(offset, position.owner);
+    return letter?.kind === 'ordinary' ? letter : null;
   }
 
   /** Returns the first queued dead letters. Closes any queued offsets along the way that do not hold one. */

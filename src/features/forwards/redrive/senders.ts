@@ -13,6 +13,8 @@ import type { HttpUpstream, SidelogUpstream, UpstreamCursor } from '../upstream.
 export interface LetterSender {
   /** The maximum number of dead letters in flight. */
   readonly parallel: number;
+  /** The offset of a dead letter that must be sent before any other if it is still queued, or it could arrive twice. */
+  readonly unfinished?: number | undefined;
   /**
    * Returns the last dead letter that the upstream is known to have received. It must be settled before
    * another is sent.

@@ -2,7 +2,19 @@
 // src/features/forwards/kafka-target/; a change carries their result. docs/storage-format.md has the encoding.
 import { readList, writeList } from '../../../wire/bytes.ts';
 import type { Reader, Writer } from '../../../wire/bytes.ts';
-import { hexId, list, oneOf, orNull, str, struct, u16, u32, u64, variants } from '../../../wire/layout.ts';
+import {
+  hexId,
+  list,
+  oneOf,
+  orNull,
+  str,
+  struct,
+  u16,
+  u32,
+  u64,
+  u64OrNone,
+  variants,
+} from '../../../wire/layout.ts';
 import type { Field, Values } from '../../../wire/layout.ts';
 import { needs, type RequiredVersion } from '../../../wire/operation.ts';
 import type { ModuleState, StateModule } from '../module.ts';
@@ -41,13 +53,20 @@ export type Placement = Readonly<Values<typeof placement>>;
 const mark = struct({ partition: u32, end: u64 });
 export type Mark = Readonly<Values<typeof mark>>;
 
+/** What all attempts at a batch have in common. */
+const attemptFields = {
+  /** Unix ms. */
+  openedAt: u64,
+  /** Timestamps that are further ahead than this are lowered. NONE means that none is. */
+  aheadMsMax: u64OrNone,
+  /** Null without idempotence. */
+  producer: orNull(producer),
+};
+
 /** The records from its span's start to `end` that no mark covers, as one batch for each partition. */
 const round = struct({
   end: u64,
-  /** Unix ms. */
-  openedAt: u64,
-  /** Null without idempotence. */
-  producer: orNull(producer),
+  ...attemptFields,
   batches: list(struct({ partition: u32, sequence: u32, count: u32 })),
 });
 export type Round = Readonly<Values<typeof round>>;
@@ -69,10 +88,11 @@ export type Span = Readonly<Values<typeof span>>;
 
 /** The batch of the dead letter that was resent last. `digest` identifies the dead letter and its content. */
 const letterBatch = struct({
+  /** Its offset in the dead-letter log. */
+  letter: u64,
   digest: hexId,
   destination,
-  openedAt: u64,
-  producer: orNull(producer),
+  ...attemptFields,
   partition: u32,
   sequence: u32,
 });
@@ -84,6 +104,8 @@ const row = struct({
   revision: u64,
   possiblyRepeated: u64,
   retimed: u64,
+  /** The topic of the last round. */
+  topic: orNull(struct({ destination, partitionCount: u32 })),
   span: orNull(span),
   letter: orNull(letterBatch),
 });
@@ -105,7 +127,15 @@ class KafkaRoundTable implements ModuleState<KafkaChange> {
   /** A forward without a row gets one with the revision 0. */
   get(name: string): KafkaRow {
     return (
-      this.#rows.get(name) ?? { name, revision: 0, possiblyRepeated: 0, retimed: 0, span: null, letter: null }
+      this.#rows.get(name) ?? {
+        name,
+        revision: 0,
+        possiblyRepeated: 0,
+        retimed: 0,
+        topic: null,
+        span: null,
+        letter: null,
+      }
     );
   }
 

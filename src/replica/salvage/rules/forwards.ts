@@ -70,9 +70,13 @@ class ForwardSalvage implements FeatureSalvage {
     const { modules } = this.#context.state;
     const rounds = modules.of(KAFKA_ROUNDS);
     for (const stored of rounds.list()) {
-      const { name, span, revision } = stored;
+      const { name, span, letter, revision } = stored;
       const position = modules.of(FORWARDS).get(name)?.position ?? 0;
-      const repeats = span === null ? 0 : recordsAhead(span, Math.max(span.start, position));
+      const { ordinary } = modules.of(FORWARDS).redriveOf(name);
+      const isLetterQueued = ordinary.queued.some(
+        ({ from, to }) => letter !== null && letter.letter >= from && letter.letter < to,
+      );
+      const repeats = (span === null ? 0 : recordsAhead(span, position)) + Number(isLetterQueued);
       const possiblyRepeated = stored.possiblyRepeated + repeats;
       const row = { ...stored, revision: revision + 1, possiblyRepeated, span: null, letter: null };
       rounds.apply({ kind: KafkaChangeKind.PUT, row });

@@ -226,6 +226,20 @@ test('each attempt applies the current retention', async () => {
   assert.equal([(await site.drain()).retimed, site.duplicates()], [5, 0]);
 });
 
+test('nothing is sent until the clock has been set', async () => {
+  const site = await KafkaSite.start();
+  const { clock } = site.edge.world;
+  const wallMs = clock.wall;
+  clock.wall = 0;
+  await site.edge.crash();
+  await site.produce(1);
+  const { state, lastError } = await site.edge.status();
+  assert.equal([state, site.client.attempts], ['held', []]);
+  assert.match(lastError, /clock is not set/);
+  clock.wall = wallMs + 8 * DAY_MS;
+  assert.equal([(await site.drain()).retimed, site.duplicates()], [1, 0]);
+});
+
 test('with keepTimes, a time that Kafka refuses makes a dead letter', async () => {
   const site = await KafkaSite.start({ keepsTimes: true });
   await site.produce(3, (offset) => ({ clientTime: site.nowMs + (offset === 1 ? 2 : -100) * HOUR_MS }));
@@ -236,7 +250,7 @@ test('with keepTimes, a time that Kafka refuses makes a dead letter', async () =
 test('an old backlog for a topic with hidden configs gets a warning', async () => {
   const site = await KafkaSite.start();
   site.kafka.hidesConfigs = true;
-  await site.edge.advance(31_000);
+  await site.edge.crash();
   await site.produce(1);
   assert.is((await site.drain()).lastError, '');
   await site.produce(1, () => ({ clientTime: site.nowMs - DAY_MS }));

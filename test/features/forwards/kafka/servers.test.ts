@@ -21,18 +21,19 @@ test.after.each(endAll);
 const PARTITIONS = 3;
 const numbered = (from: number, to: number) => series('a', from, to);
 
-async function startHub(args: string[] = [], listen?: string) {
+async function startHub(args: string[] = [], { listen, token }: { listen?: string; token?: string } = {}) {
   const hub = await serve({ listen, args: ['--kafka', ...args] });
-  const created = await run(['log', 'create', LOG, '--partitions', String(PARTITIONS), '--to', hub.address]);
+  const command = ['log', 'create', LOG, '--partitions', String(PARTITIONS), '--to', hub.address];
+  const created = await run(command, { env: token === undefined ? {} : { SIDELOG_TOKEN: token } });
   assert.is(created.code, 0, created.stderr);
   return hub;
 }
 
-async function checkHub({ address }, records): Promise<void> {
+async function checkHub({ address }, records, token?: string): Promise<void> {
   for (let partition = 0; partition < PARTITIONS; partition++) {
     const belongs = ({ key }) =>
       (murmur2(Buffer.from(key), 0, key.length) & 0x7fff_ffff) % PARTITIONS === partition;
-    const found = await withClient({ address }, (client) => readAll(client, `${LOG}.p${partition}`));
+    const found = await withClient({ address, token }, (client) => readAll(client, `${LOG}.p${partition}`));
     assert.is(checksum(found), checksum(records.filter(belongs)));
   }
 }
@@ -55,7 +56,7 @@ test('compressed records fill the partitions of a hub, and --drain waits for the
 test('a server that continues from its bucket finishes the round whose response was lost', async () => {
   const [store, listen] = await Promise.all([S3Mock.start(), freeAddress()]);
   const proxy = await proxyTo(listen);
-  const hub = await startHub(['--kafka-advertise', proxy.address], listen);
+  const hub = await startHub(['--kafka-advertise', proxy.address], { listen });
   let isStored: () => void;
   const stored = new Promise<void>((resolve) => (isStored = resolve));
   proxy.onResponse = (chunk, { client }) =>
@@ -80,22 +81,23 @@ test('a server that continues from its bucket finishes the round whose response 
 
 test('a wrong password, mechanism or topic says what to do, and a new password needs no restart', async () => {
   const { token, secret } = makeToken('edge', Infinity, randomBytes);
-  const hub = await startHub(['--tokens', fileWith(tokenLine(token))]);
+  const hub = await startHub(['--tokens', fileWith(tokenLine(token))], { token: secret });
   const file = join(temporaryFolder(), 'password');
   writeFileSync(file, 'a wrong secret\n');
   const sasl = { saslMechanism: 'plain', saslUser: 'edge', saslPasswordFile: file, keepTimes: true };
   const edge = await serve({ args: kafkaFlags(hub.address, sasl) });
   const scram = await serve({ args: kafkaFlags(hub.address, { ...sasl, saslMechanism: 'SCRAM-SHA-512' }) });
-  const lost = await serve({ args: kafkaFlags(hub.address, {}, 'typo') });
+  const other = await startHub();
+  const lost = await serve({ args: kafkaFlags(other.address, {}, 'typo') });
   await failureAt(edge, /rejected the login; check the forward's saslUser, saslPasswordFile/);
   await failureAt(scram, /does not offer scram-sha-512; set the forward's saslMechanism to one of: plain/);
   await failureAt(lost, /UNKNOWN_TOPIC_OR_PARTITION. Create the topic/);
   writeFileSync(file, `${secret}\n`);
   await produce({ address: edge.address }, numbered(0, 5));
   await drained(edge.address);
-  await checkHub(hub, numbered(0, 5));
+  await checkHub(hub, numbered(0, 5), secret);
   assert.not.match(edge.output.stderr, new RegExp(`wrong secret|${secret}`));
-  assert.is((await fetch(`http://${hub.address}/v1/logs/typo`)).status, 404);
+  assert.is((await fetch(`http://${other.address}/v1/logs/typo`)).status, 404);
 });
 
 test('an advertised address must be reachable, and on this host unless plaintext is allowed', async () => {

@@ -14,7 +14,9 @@ import { Edge, forwardTo } from '../edge.ts';
 
 export class KafkaSite {
   edge: Edge;
-  readonly kafka = new ModelKafka(3, () => this.nowMs);
+  /** How far Kafka's clock is ahead of the edge's. */
+  kafkaAheadMs = 0;
+  readonly kafka = new ModelKafka(3, () => this.nowMs + this.kafkaAheadMs);
   readonly client = new ModelClient(this.kafka);
   /** The values that have been produced. Each is its own offset. */
   readonly produced: string[] = [];

@@ -13,17 +13,18 @@ import { NO_UUID, type Schema, type ValueOf } from '../../../../kafka-wire/schem
 import type { Destination, ProducerId } from '../../../../replica/modules/forwards/kafka-rounds.ts';
 import type { Address } from '../../../../text/units.ts';
 import type { BatchResponse } from '../../kafka-target/client.ts';
-import { explainCode } from '../../kafka-target/responses.ts';
+import { explainCode, nameOfCode } from '../../kafka-target/responses.ts';
 import { oneLine, RETRY_AFTER_MS_MAX } from '../../retries.ts';
 
 const PRODUCER_ID_SIZE = 8;
 const CLUSTER_ID_LENGTH_MAX = 255;
 const HOST = /^[\w.:-]{1,253}$/;
-/** After these errors a broker may still return the configs, so a forward must not assume the defaults. */
-const TRANSIENT_CONFIG_ERRORS: readonly number[] = [
-  KafkaCode.UNKNOWN_TOPIC_OR_PARTITION,
-  KafkaCode.LEADER_NOT_AVAILABLE,
-  KafkaCode.REQUEST_TIMED_OUT,
+/** After any other error a broker may still return the configs, so a forward must not assume the defaults. */
+const FINAL_CONFIG_ERRORS: readonly number[] = [
+  KafkaCode.TOPIC_AUTHORIZATION_FAILED,
+  KafkaCode.CLUSTER_AUTHORIZATION_FAILED,
+  KafkaCode.UNSUPPORTED_VERSION,
+  KafkaCode.INVALID_REQUEST,
 ];
 
 const hexInt64: Schema<string> = {
@@ -71,12 +72,16 @@ export function readMetadata(
 export function readConfigs(
   { results }: ValueOf<typeof DESCRIBE_CONFIGS.response>,
   topic: string,
+  isOptional = false,
 ): Map<string, string> | null {
   const found = results.find(({ name }) => name === topic);
-  if (found !== undefined && TRANSIENT_CONFIG_ERRORS.includes(found.error))
-    throw new Error(explainCode(found.error, `a request for the configs of ${topic}`));
-  if (found?.error !== KafkaCode.NONE || found.configs.length === 0) return null;
-  return new Map(found.configs.flatMap(({ name, value }) => (value === null ? [] : [[name, value]])));
+  if (found?.error === KafkaCode.NONE)
+    return new Map(found.configs.flatMap(({ name, value }) => (value === null ? [] : [[name, value]])));
+  if (isOptional || (found !== undefined && FINAL_CONFIG_ERRORS.includes(found.error))) return null;
+  const reason = found === undefined ? 'the response omits the topic' : nameOfCode(found.error);
+  throw new Error(
+    `the configs of ${topic} cannot be read (${reason}). If the service never returns them, set the forward's keepTimes`,
+  );
 }
 
 export function readProducerId({

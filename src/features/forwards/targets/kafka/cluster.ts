@@ -49,6 +49,8 @@ export interface KafkaRoute extends BrokerRoute {
   readonly addresses: readonly Address[];
   readonly topic: string;
   readonly isCompressed: boolean;
+  /** True if the forward can do without the topic's configs, whatever the reason for which they cannot be read. */
+  readonly areConfigsOptional?: boolean;
 }
 
 /** A complete batch, and its place in the call's responses. */
@@ -95,6 +97,7 @@ export class KafkaCluster implements KafkaClient {
     destination: Destination,
     producer: ProducerId | null,
     batches: readonly OutgoingBatch[],
+    maySend: () => boolean,
   ): Promise<BatchResponse[]> {
     const responses: BatchResponse[] = [];
     const byLeader = new Map<Address, SealedBatch[]>();
@@ -113,7 +116,9 @@ export class KafkaCluster implements KafkaClient {
       byLeader.get(leader)!.push({ at, index, records: await this.#seal(batch, producer) });
     }
     await Promise.all(
-      Array.from(byLeader, ([leader, sealed]) => this.#sendTo(leader, destination, sealed, responses)),
+      Array.from(byLeader, ([leader, sealed]) =>
+        this.#sendTo(leader, destination, sealed, responses, maySend),
+      ),
     );
     if (responses.some((response) => verdictOf(response) !== 'acknowledged')) this.#turn++;
     return responses;
@@ -169,9 +174,9 @@ export class KafkaCluster implements KafkaClient {
 
   async #configs(connection: BrokerConnection): Promise<TopicDescription['configs']> {
     if (connection.versionOf(DESCRIBE_CONFIGS) === null) return null;
-    const { topic } = this.#route;
+    const { topic, areConfigsOptional } = this.#route;
     const resources = [{ type: ResourceType.TOPIC, name: topic, keys: [...TIME_CONFIGS, SIZE_CONFIG] }];
-    return readConfigs(await connection.request(DESCRIBE_CONFIGS, { resources }), topic);
+    return readConfigs(await connection.request(DESCRIBE_CONFIGS, { resources }), topic, areConfigsOptional);
   }
 
   async #verify(connection: BrokerConnection, destination: Destination): Promise<void> {
@@ -198,6 +203,7 @@ export class KafkaCluster implements KafkaClient {
     destination: Destination,
     batches: readonly SealedBatch[],
     responses: BatchResponse[],
+    maySend: () => boolean,
   ): Promise<void> {
     const { topic, timeoutMs } = this.#route;
     const fail = (failed: readonly SealedBatch[], error: unknown, wasSent: boolean): void => {
@@ -209,6 +215,7 @@ export class KafkaCluster implements KafkaClient {
     try {
       connection = await this.#brokers.connect(leader);
       await this.#verify(connection, destination);
+      if (!maySend()) throw new Error('this node has stopped sending');
     } catch (error) {
       return fail(batches, error, false);
     }
