@@ -7,6 +7,7 @@ import { certificates, configuration, policy } from './files.ts';
 import { crcKernel, recordsKernel, snappyKernel } from './kafka-kernels.ts';
 import { kafkaBatches, lz4, snappy } from './kafka-records.ts';
 import { kafkaRequests } from './kafka-requests.ts';
+import { kafkaResponses } from './kafka-responses.ts';
 import { modules, stories } from './modules.ts';
 import { Mutator } from './mutator.ts';
 import { batches, frames, peers } from './wires.ts';
@@ -24,7 +25,7 @@ export interface Target {
 
 export const TARGETS: readonly Target[] = [
   frames, batches, peers, stories, modules, policy, configuration, certificates, kafkaRequests, kafkaBatches, snappy, lz4,
-  writeJournal, crcKernel, snappyKernel, recordsKernel,
+  writeJournal, crcKernel, snappyKernel, recordsKernel, kafkaResponses,
 ];
 
 const KEPT = 'test/fuzz/kept';

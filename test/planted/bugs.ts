@@ -9,6 +9,7 @@ import { remedyBugs } from './remedy-bugs.ts';
 import { stallBugs } from './stall-bugs.ts';
 import { fairBugs } from './fair-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
+import { kafkaForwardBugs } from './kafka-forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
 import { journalBugs } from './journal-bugs.ts';
 import { kafkaBugs } from './kafka-bugs.ts';
@@ -53,6 +54,7 @@ export const bugs: readonly Patch[] = [
   ...kafkaBugs,
   ...bucketBugs,
   ...forwardBugs,
+  ...kafkaForwardBugs,
   ...backupBugs,
   ...mixBugs,
   { file: 'src/index/offset-index.ts', find: 'new OffsetIndex(file, firstIndex, firstOffset, firstMs, count)',

@@ -17,6 +17,12 @@ const BUGS = [
   'growth-takes-no-lock',
   'series-ignored',
   'append-time-not-recovered',
+  'round-sent-before-commit',
+  'stored-id-opens-rounds',
+  'refused-sequence-reused',
+  'round-survives-skip',
+  'marks-survive-move-back',
+  'placement-not-frozen',
 ];
 
 export const WITHOUT_ASSERTIONS: Patch = {

@@ -40,6 +40,7 @@ which worlds
   --ordered          the same with Kafka's mark and Kafka's consumers, so that passes keep the order
   --mirrors          a gateway that mirrors a table, and a plain log or a topic, from a hub
   --takeover         a second site that takes over from a hub and hands back, with four shops
+  --kafka-forward    an edge forwards a log to a model of Kafka, under faults of both
   --readers          a group, a position, a forward, a mirror and a Kafka group share a drop-read log
   --kafka            Kafka's producers and a consumer group use two logs, under faults
   --forwards         an edge delivers to a hub and to an HTTP endpoint, under faults

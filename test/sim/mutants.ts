@@ -7,6 +7,7 @@ import { CLUSTER_DAMAGE_MUTANTS, SINGLE_DAMAGE_MUTANTS } from './damage/mutants.
 import { FAIR_MUTANTS } from './fair/mutants.ts';
 import { JOURNAL_MUTANTS } from './journal/mutants.ts';
 import { KAFKA_MUTANTS } from './kafka/mutants.ts';
+import { KAFKA_FORWARD_MUTANTS } from './kafka-forward/mutants.ts';
 import { KEY_STREAM_MUTANTS } from './key-streams/mutants.ts';
 import { CLUSTER_EVERY, OPENING_EVERY } from './mix/seeds.ts';
 import type { FaultKind, WorldKind } from './options.ts';
@@ -175,6 +176,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TAKEOVER_MUTANTS.map(([name, what]) => among('takeover', name, what)),
   ...READER_MUTANTS.map(([name, what]) => among('readers', name, what)),
   ...KAFKA_MUTANTS.map(([name, what]) => among('kafka', name, what)),
+  ...KAFKA_FORWARD_MUTANTS.map(([name, what]) => among('kafka-forward', name, what)),
   ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),
   ...ROLLOUT_MUTANTS.map(([name, what]) => among('rollouts', name, what)),
 ];

@@ -96,7 +96,7 @@ export interface SimOptions {
 export const WORLD_KINDS = [
   'operator', 'groups', 'fair', 'queues', 'schedules', 'cron', 'forwards', 'keys', 'key-index', 'key-streams',
   'compaction', 'ordered', 'kafka', 'bucket', 'rollouts', 'partial', 'mix', 'journal', 'damage', 'mirrors',
-  'remedies', 'takeover', 'saturation', 'readers',
+  'remedies', 'takeover', 'saturation', 'readers', 'kafka-forward',
 ] as const;
 export type WorldKind = (typeof WORLD_KINDS)[number];
 

@@ -13,6 +13,7 @@ import { type Focus, withFocus } from './focus.ts';
 import { JournalUse, usesJournal } from './journal/use.ts';
 import { JournalWorld } from './journal/world.ts';
 import { KafkaWorld } from './kafka/world.ts';
+import { KafkaForwardWorld } from './kafka-forward/world.ts';
 import { KeyStreamWorld } from './key-streams/world.ts';
 import { MirrorWorld } from './mirrors/world.ts';
 import { MixWorld } from './mix/world.ts';
@@ -37,6 +38,7 @@ const KINDS = {
   schedules: ScheduleWorld,
   cron: CronWorld,
   forwards: ForwardWorld,
+  'kafka-forward': KafkaForwardWorld,
   mirrors: MirrorWorld,
   takeover: TakeoverWorld,
   readers: ReaderWorld,

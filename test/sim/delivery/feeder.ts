@@ -20,6 +20,8 @@ export class Feeder {
   /** Records below it may have been trimmed by hand. */
   trimmedBelow = 0;
   isStopping = false;
+  /** 0 = the record has no client time. */
+  clientTimeOf = (_offset: number): number => 0;
   readonly #stage: Stage;
   readonly #app: App;
   readonly #log: string;
@@ -79,6 +81,7 @@ export class Feeder {
     const records = Array.from({ length: next - first }, (_, i) => ({
       key: this.keyOf(first + i) || null,
       value: this.valueAt(first + i),
+      clientTime: this.clientTimeOf(first + i),
     }));
     const move = { origin: 'feeder', expected: first || NONE, next, check: Buffer.from(`${next}`) };
     const request = { log: this.#log, ...move, batch: buildBatch(records) };
