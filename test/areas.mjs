@@ -95,6 +95,7 @@ export const AREAS = {
   kafka: {
     sources: [
       'src/kafka/',
+      'src/kafka-wire/',
       'src/memory-gate/',
       'src/wiring/kafka.ts',
       'src/replica/modules/kafka/',
@@ -145,7 +146,12 @@ export const AREAS = {
     steps: ['kafka-clients'],
   },
   'kafka-faults': {
-    sources: ['src/kafka/', 'src/wiring/kafka.ts', 'src/replica/modules/kafka/kafka-producers.ts'],
+    sources: [
+      'src/kafka/',
+      'src/kafka-wire/',
+      'src/wiring/kafka.ts',
+      'src/replica/modules/kafka/kafka-producers.ts',
+    ],
     tests: ['test/external/kafka/faults/', 'test/external/kafka/pipelines/'],
     long: [
       'test/external/kafka/faults/commits',
@@ -463,6 +469,26 @@ export const AREAS = {
     needs: ['releases'],
     simulations: ['forwards', 'mix', 'planted-bugs'],
     steps: ['exporters', 'recipes'],
+  },
+  'kafka-forward': {
+    sources: [
+      'src/features/forwards/kafka-target/',
+      'src/features/forwards/targets/kafka/',
+      'src/kafka-wire/',
+      'src/replica/modules/forwards/kafka-rounds.ts',
+      'src/wiring/forwards/kafka.ts',
+    ],
+    tests: ['test/features/forwards/kafka/', 'test/external/kafka/forward/'],
+    slow: ['test/releases/kafka-forward'],
+    long: [
+      'test/external/kafka/forward/faults',
+      'test/external/kafka/forward/model',
+      'test/external/kafka/forward/security',
+      'test/external/kafka/forward/spring',
+    ],
+    needs: ['releases', 'javac', 'mvn', 'kcat', 'kafka', 'kafka_jars', 'spring_boot'],
+    simulations: ['kafka-forward', 'remedies', 'planted-bugs'],
+    steps: ['fuzz'],
   },
   mirrors: {
     sources: [
