@@ -42,6 +42,7 @@ NODE_OPTIONS=--max-semi-space-size=4 run sqs-in-flight
 run kafka --rounds 7
 run kafka-groups
 run kafka-search
+run kafka-forward
 run kafka-recovery --rounds 1 --case kill-coordinator
 run bucket
 run memory
