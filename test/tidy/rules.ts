@@ -45,7 +45,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/pool/': ['features/pool/', 'features/bucket/', 'features/forwards/', 'serve/', 'node/', 'replica/', 'wire/', 'text/'],
   'features/dead-letters/': ['features/dead-letters/', 'replica/replica.ts', 'index/disk.ts', 'wire/'],
   'outbound/': ['outbound/', 'client/types.ts', 'tls/', 'wire/', 'text/'],
-  'features/forwards/targets/': ['outbound/', 'kafka-wire/', 'features/forwards/', 'client/', 'tls/', 'wire/', 'text/'],
+  'features/forwards/targets/': ['outbound/', 'kafka-wire/', 'replica/modules/forwards/kafka-rounds.ts', 'features/forwards/', 'client/', 'tls/', 'wire/', 'text/'],
   'features/push/': ['features/push/', 'features/forwards/targets/', 'outbound/', 'client/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'segment/gates.ts', 'segment/log-options.ts', 'wire/', 'text/printable.ts', 'text/units.ts'],

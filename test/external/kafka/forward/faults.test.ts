@@ -11,7 +11,7 @@ import { Prng, testSeed } from '../../../support/prng.ts';
 import { proxyTo, type TcpProxy } from '../../../support/proxy.ts';
 import { endAll, freeAddress, until } from '../../../support/sidecar.ts';
 import { freePorts } from '../broker.mjs';
-import { hasKafka, RealKafka, type TopicRecord } from './real.ts';
+import { onFirstUse, RealKafka, type TopicRecord } from './real.ts';
 
 const test = suite('kafka/forward/faults');
 const prng = new Prng(testSeed('kafka/forward/faults'));
@@ -24,8 +24,7 @@ let proxies: TcpProxy[];
 const losses = { share: 0, count: 0 };
 let nodes: readonly ClusterNode[] = [];
 
-test.before(async () => {
-  if (!hasKafka()) return;
+async function startKafka(): Promise<void> {
   const ports = await freePorts(3);
   proxies = await Promise.all(ports.map(proxyTo));
   for (const proxy of proxies) loseResponses(proxy);
@@ -37,7 +36,9 @@ test.before(async () => {
   kafka = await RealKafka.start(3, properties, (at) => [
     [`PROXIED://127.0.0.1:${ports[at]}`, `PROXIED://${proxies[at].address}`],
   ]);
-});
+}
+
+const isReady = onFirstUse(startKafka);
 
 test.after.each(async () => {
   Object.assign(losses, { share: 0, count: 0 });
@@ -144,7 +145,7 @@ async function restart(node: ClusterNode): Promise<void> {
 }
 
 test('kills of a single sidecar, lost responses and a growing topic cause no duplicate', async () => {
-  if (!hasKafka()) return;
+  if (!(await isReady())) return;
   const edge = await Edge.start('single', 1);
   losses.share = 0.1;
   let isOver = false;
@@ -168,7 +169,7 @@ test('kills of a single sidecar, lost responses and a growing topic cause no dup
 });
 
 test("kills of a cluster's leader and of a broker cause no duplicate", async () => {
-  if (!hasKafka()) return;
+  if (!(await isReady())) return;
   const edge = await Edge.start('cluster', 3);
   await edge.cluster!.voters(LOG, 3);
   losses.share = 0.05;
@@ -187,7 +188,7 @@ test("kills of a cluster's leader and of a broker cause no duplicate", async () 
 });
 
 test('the duplicates of a producer that has expired are counted', async () => {
-  if (!hasKafka()) return;
+  if (!(await isReady())) return;
   const edge = await Edge.start('expired', 1);
   losses.share = 1;
   await edge.produce(
@@ -205,7 +206,7 @@ test('the duplicates of a producer that has expired are counted', async () => {
 });
 
 test("a backlog that is older than the topic's retention survives its arrival, unlike one with keepTimes", async () => {
-  if (!hasKafka()) return;
+  if (!(await isReady())) return;
   const edge = await Edge.start('retention', 1, { 'retention.ms': DAY_MS });
   const clientTime = Date.now() - 8 * DAY_MS;
   await edge.produce(
@@ -233,7 +234,7 @@ test("a backlog that is older than the topic's retention survives its arrival, u
 });
 
 test('one partition refuses a record while the others store theirs, and its dead letter can be resent', async () => {
-  if (!hasKafka()) return;
+  if (!(await isReady())) return;
   const edge = await Edge.start('refusals', 1, { 'max.message.bytes': 20_000, 'cleanup.policy': 'compact' });
   const odd = new Map<number, object>([
     [77, { value: `${MARKER}77`.padEnd(30_000) }],

@@ -35,6 +35,12 @@ export function hasKafka(): boolean {
   );
 }
 
+/** Returns a function that calls `start` once, or resolves with false without Kafka. A hook of uvu would hide its error. */
+export function onFirstUse(start: () => Promise<void>): () => Promise<boolean> {
+  let started: Promise<boolean> | undefined;
+  return async () => hasKafka() && (started ??= start().then(() => true));
+}
+
 export async function runTool(tool: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)('java', [...SMALL_JVM, '-cp', CLASS_PATH, tool, ...args], OUTPUT)).stdout;
 }

@@ -8,11 +8,10 @@ import * as assert from 'uvu/assert';
 import { fileWith } from '../../../features/forwards/http/support.ts';
 import { kafkaFlags } from '../../../features/forwards/kafka/flags.ts';
 import { drained, produce, statusWhen } from '../../../features/forwards/processes.ts';
-import { run, serve, temporaryFolder } from '../../../support/sidecar.ts';
-import { endAll } from '../../../support/sidecar.ts';
+import { endAll, run, serve, temporaryFolder } from '../../../support/sidecar.ts';
 import { freePorts } from '../broker.mjs';
 import { KCAT, loadKafkajs } from '../programs.mjs';
-import { hasKafka, RealKafka, runTool } from './real.ts';
+import { onFirstUse, RealKafka, runTool } from './real.ts';
 
 const test = suite('kafka/forward/security');
 const PASSWORD = 'p w#d';
@@ -25,8 +24,7 @@ let mtls: string;
 let sasl: string;
 let topics = 0;
 
-test.before(async () => {
-  if (!hasKafka()) return;
+async function startKafka(): Promise<void> {
   tlsDir = join(temporaryFolder(), 'certs');
   assert.is((await run(['certs', 'init', '--dir', tlsDir])).code, 0);
   const pem = (name: string): string => readFileSync(join(tlsDir, `${name}.pem`), 'utf8');
@@ -65,7 +63,9 @@ test.before(async () => {
   await configure('a=b,c', `SCRAM-SHA-256=[password=${PASSWORD}]`);
   await configure('ada', `SCRAM-SHA-512=[iterations=8192,password=${PASSWORD}]`);
   await configure('slow', 'producer_byte_rate=6000');
-});
+}
+
+const isReady = onFirstUse(startKafka);
 
 test.after(async () => {
   await kafka?.stop();
@@ -120,7 +120,7 @@ function allow(user: string, operation: string) {
 }
 
 test('mTLS, PLAIN and both kinds of SCRAM deliver, also after the SASL session has expired', async () => {
-  if (!hasKafka()) return;
+  if (!(await isReady())) return;
   const ways = [
     [mtls, { tlsDir }],
     [sasl, login('plain')],
@@ -137,7 +137,7 @@ test('mTLS, PLAIN and both kinds of SCRAM deliver, also after the SASL session h
 });
 
 test('each mistake in the settings has its own advice', async () => {
-  if (!hasKafka()) return;
+  if (!(await isReady())) return;
   const tlsCa = join(tlsDir, 'ca.pem');
   const mistakes = [
     [sasl, login('plain', 'ada', 'a wrong secret'), /rejected the login; check/],
@@ -160,7 +160,7 @@ test('each mistake in the settings has its own advice', async () => {
 });
 
 test('a missing topic is not created, and a missing permission is retried until it is granted', async () => {
-  if (!hasKafka()) return;
+  if (!(await isReady())) return;
   const lost = await serve({ args: kafkaFlags(kafka.addresses, {}, 'typo') });
   await statusWhen(
     lost.address,
@@ -178,7 +178,7 @@ test('a missing topic is not created, and a missing permission is retried until 
 });
 
 test('a throttle that is longer than the timeout causes no failure', async () => {
-  if (!hasKafka()) return;
+  if (!(await isReady())) return;
   const { edge, deliver } = await startEdge(sasl, { ...login('plain', 'slow'), timeout: '1500ms' });
   const before = await deliver(numbered(1));
   const startMs = performance.now();
@@ -188,7 +188,7 @@ test('a throttle that is longer than the timeout causes no failure', async () =>
 });
 
 test("both partitioners agree with librdkafka's, with gzip and without idempotence too", async () => {
-  if (!hasKafka()) return;
+  if (!(await isReady())) return;
   const ways = [
     ['murmur2_random', { compression: 'gzip' }],
     ['consistent_random', { partitioner: 'crc32', idempotence: false }],
