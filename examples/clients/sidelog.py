@@ -1130,11 +1130,12 @@ def encode_fields(value: Text | None, key: Text | None, headers: Headers, time: 
     return pack(">IBQ", 9 + len(fields) + len(value), flags, time) + fields + value
 
 
-def encode_batch(records: list[bytes], producer: int, epoch: int, seq: int) -> bytes:
+def encode_batch(records: list[bytes], producer: int, epoch: int, seq: int, prefix: bytes = b"") -> bytes:
+    """Returns `prefix` and the batch. A later concatenation would copy a large batch once more."""
     body = b"".join(records)
     covered = pack(">IIHHQQ", len(body), len(records), 0, epoch, producer, seq)
     head = pack(">32xI", zlib.crc32(body, zlib.crc32(covered))) + covered
-    return b"SLB1" + pack(">I", zlib.crc32(head)) + head + body
+    return b"".join((prefix, b"SLB1", pack(">I", zlib.crc32(head)), head, body))
 
 
 def _corrupt(why: str) -> DamagedBatch:
@@ -2288,8 +2289,8 @@ class ProducerState:
 
     def _produce(self, records: list[bytes], may_register: bool) -> Operation[int]:
         head = text(self.log) + _UNCONDITIONAL + self.same_log
-        batch = encode_batch(records, self.id, self.epoch, self.seq)
-        request = Request(PRODUCE, head + batch, numbers("4Q4B"))
+        payload = encode_batch(records, self.id, self.epoch, self.seq, head)
+        request = Request(PRODUCE, payload, numbers("4Q4B"))
         try:
             return int((yield request)[0])
         except Refused as error:
@@ -4040,15 +4041,18 @@ class Loan:
             return
         request, terms = attempt.request, self._connection.protocol.terms
         try:
-            data = frame(request.op, self._request_id, terms.payload_of(request))
+            payload = terms.payload_of(request)
         except Refused:
             return
         request.server_features = terms.features
         self.attempt, attempt.connection, attempt.request_id = attempt, self._connection, self._request_id
+        header = _frame_header(8 + len(payload), request.op, 0, 0, self._request_id)
         try:
-            self.unsent = data[self.sock.send(data) :]
+            sent = self.sock.sendmsg((header, payload))
         except BlockingIOError:
-            self.unsent = data
+            sent = 0
+        if sent < len(header) + len(payload):
+            self.unsent = (header + payload)[sent:]
 
     def _receive(self, attempt: FirstAttempt) -> None:
         try:

@@ -64,8 +64,8 @@ class ProducerState:
 
     def _produce(self, records: list[bytes], may_register: bool) -> Operation[int]:
         head = text(self.log) + _UNCONDITIONAL + self.same_log
-        batch = encode_batch(records, self.id, self.epoch, self.seq)
-        request = Request(PRODUCE, head + batch, numbers("4Q4B"))
+        payload = encode_batch(records, self.id, self.epoch, self.seq, head)
+        request = Request(PRODUCE, payload, numbers("4Q4B"))
         try:
             return int((yield request)[0])
         except Refused as error:

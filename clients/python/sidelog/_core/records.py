@@ -116,11 +116,12 @@ def encode_fields(value: Text | None, key: Text | None, headers: Headers, time: 
     return pack(">IBQ", 9 + len(fields) + len(value), flags, time) + fields + value
 
 
-def encode_batch(records: list[bytes], producer: int, epoch: int, seq: int) -> bytes:
+def encode_batch(records: list[bytes], producer: int, epoch: int, seq: int, prefix: bytes = b"") -> bytes:
+    """Returns `prefix` and the batch. A later concatenation would copy a large batch once more."""
     body = b"".join(records)
     covered = pack(">IIHHQQ", len(body), len(records), 0, epoch, producer, seq)
     head = pack(">32xI", zlib.crc32(body, zlib.crc32(covered))) + covered
-    return b"SLB1" + pack(">I", zlib.crc32(head)) + head + body
+    return b"".join((prefix, b"SLB1", pack(">I", zlib.crc32(head)), head, body))
 
 
 def _corrupt(why: str) -> DamagedBatch:

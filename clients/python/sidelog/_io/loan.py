@@ -19,7 +19,7 @@ from struct import Struct
 from typing import TYPE_CHECKING
 
 from .._core.errors import Refused
-from .._core.wire import RESPONSE, frame
+from .._core.wire import RESPONSE
 from .attempt import FirstAttempt
 from .process import close_in_children
 
@@ -95,15 +95,18 @@ class Loan:
             return
         request, terms = attempt.request, self._connection.protocol.terms
         try:
-            data = frame(request.op, self._request_id, terms.payload_of(request))
+            payload = terms.payload_of(request)
         except Refused:
             return
         request.server_features = terms.features
         self.attempt, attempt.connection, attempt.request_id = attempt, self._connection, self._request_id
+        header = _frame_header(8 + len(payload), request.op, 0, 0, self._request_id)
         try:
-            self.unsent = data[self.sock.send(data) :]
+            sent = self.sock.sendmsg((header, payload))
         except BlockingIOError:
-            self.unsent = data
+            sent = 0
+        if sent < len(header) + len(payload):
+            self.unsent = (header + payload)[sent:]
 
     def _receive(self, attempt: FirstAttempt) -> None:
         try:
