@@ -81,20 +81,20 @@ inBrowser(
 inBrowser('finished jobs are paged, and are found at the front of a long backlog', async () => {
   const { address } = await serve();
   await withClient({ address }, async (client) => {
-    await client.logs.create('import');
-    await client.groups.create('import', 'g', { leaseMs: 600_000 });
+    await client.logs.create('bulk');
+    await client.groups.create('bulk', 'g', { leaseMs: 600_000 });
     await client.produce(
-      'import',
+      'bulk',
       Array.from({ length: 500 }, (_, i) => ({ value: `row ${i}` })),
     );
-    const claims = await client.claim('import', 'g', { limit: 500 });
+    const claims = await client.claim('bulk', 'g', { limit: 500 });
     await client.settle(
-      'import',
+      'bulk',
       'g',
       claims.slice(0, 25).map(({ token }) => ({ token })),
     );
   });
-  await browser.open(`http://${address}/#/import?group=g&state=finished`);
+  await browser.open(`http://${address}/#/bulk?group=g&state=finished`);
   await browser.sees('#job-list', /Payload 24 – – done row 24 .* row 5 .*were not checked.*keeps no results/);
   await browser.click('Next ›');
   await browser.sees('#job-list', /Payload 4 .* row 0 The most/);

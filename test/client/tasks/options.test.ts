@@ -1,11 +1,12 @@
 // A task's own limits, its hook for dead jobs, and debounce, on a server and in the test mode.
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { JobError } from '../../../src/client/client.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { proxyTo } from '../../support/proxy.ts';
-import { until } from '../../support/sidecar.ts';
+import { temporaryFolder, until } from '../../support/sidecar.ts';
 import { drain, failureOf, gate, openQueue, start, stopAll } from './queues.ts';
 
 const test = suite('client/tasks/options');
@@ -122,6 +123,25 @@ test('a running hook survives a worker without it, and the deletion of the dead-
   await client.logs.delete(DEAD_LOG);
   await mail.enqueue('a');
   await until(() => deaths.length === 1);
+});
+
+test('a worker without admin runs a hook that setup has created, and refuses to start without it', async () => {
+  const admin = await start();
+  const deaths = [];
+  const define = (queue, name) => queue.task(name, { onDead: (input) => deaths.push(input) }, giveUp);
+  await define(admin.queue('shop'), 'mail').queue.setup();
+  await admin.server.end();
+  const policy = `${temporaryFolder()}/policy.csv`;
+  writeFileSync(policy, 'p, local, shop*, produce\np, local, shop*, consume\n');
+  const { queue: open } = await start({ dataDir: admin.server.dataDir, args: ['--policy', policy] });
+  const mail = define(open('shop'), 'mail');
+  await mail.enqueue('a');
+  await drain(mail.queue);
+  assert.equal(deaths, ['a']);
+  assert.match(
+    (await failureOf(drain(define(open('shop'), 'new').queue))).message,
+    'call queue.setup() once',
+  );
 });
 
 test('the last of concurrent debounced calls runs, and HTTP shares their keys', async () => {

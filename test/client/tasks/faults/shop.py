@@ -1,4 +1,4 @@
-"""The Python twin of app.mjs. Usage: app.py EVENTS_FILE worker | editor"""
+"""The Python twin of shop.mjs. Usage: shop.py EVENTS_FILE worker | editor"""
 
 import itertools
 import json
@@ -37,6 +37,11 @@ def mail(fault, job):
 @queue.task(on_dead=on_dead)
 def export():
     time.sleep(1.5)
+
+
+@queue.task
+def report():
+    time.sleep(5)
 
 
 @queue.task

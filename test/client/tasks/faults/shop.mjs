@@ -1,5 +1,5 @@
-// A shop with one queue: mail, a long export and a debounced search index. app.py is its Python twin.
-// Usage: app.mjs LIBRARY EVENTS_FILE worker | old-worker | editor
+// A shop with one queue: mail, a long export and a debounced search index. shop.py is its Python twin.
+// Usage: shop.mjs LIBRARY EVENTS_FILE worker | old-worker | editor
 import { randomUUID } from 'node:crypto';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -25,6 +25,7 @@ queue.task('mail', own({ maxAttempts: 2, delayMs: 10, timeoutMs: 200, onDead }),
   if (fault === 'error') throw new Error('no such address');
 });
 queue.task('export', own({ onDead }), () => sleep(1500));
+queue.task('report', () => sleep(5000));
 // The file has the order of edits and runs, so no clock is needed.
 const index = queue.task('index', ({ doc }) => {
   const edits = readFileSync(file, 'utf8').split(`"type":"edit","doc":"${doc}"`).length - 1;

@@ -5,6 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { splitDeadHeaders } from '../../../../src/wire/dead-letter.ts';
 import { encodeJobId } from '../../../../src/wire/groups/job-id.ts';
+import { Browser, hasBrowser } from '../../../page/browser.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from '../../../releases/builds.mjs';
 import { withClient } from '../../../support/clients.ts';
 import { TestCluster } from '../../../support/cluster.ts';
@@ -20,10 +21,10 @@ import {
 } from '../../../support/sidecar.ts';
 import { drain, failureOf, openQueue, stopAll } from '../queues.ts';
 
-const test = suite('client/tasks/shop');
+const test = suite('client/tasks/faults/shop');
 test.after.each(stopAll);
 
-const FOLDER = 'test/client/tasks/shop';
+const FOLDER = 'test/client/tasks/faults';
 const ROUNDS = 6;
 const oldProgram = () =>
   `${buildRelease(RELEASES.find(({ version }) => version === '0.10.0').commit)}/dist/sidelog.cjs`;
@@ -46,8 +47,8 @@ class Shop {
   spawn(library: string, role: string) {
     const program =
       library === 'python'
-        ? ['python3', `${FOLDER}/app.py`]
-        : [process.execPath, `${FOLDER}/app.mjs`, library];
+        ? ['python3', `${FOLDER}/shop.py`]
+        : [process.execPath, `${FOLDER}/shop.mjs`, library];
     const child = spawnSidelog([this.file, role], { program, env: this.#env });
     child.stderr.resume();
     return child;
@@ -121,11 +122,25 @@ test('a job starts after the last edit of each key, and each death is reported',
         );
       for (const { id } of exports) assert.is((await queue.status(id)).state, 'done');
       check(shop, await deadIds(client));
+      if (skipUnless(hasBrowser, 'there is no chromium')) await checkDashboard(cluster, queue);
     } finally {
       shop.isOpen = false;
     }
   });
 });
+
+async function checkDashboard(cluster: TestCluster, queue) {
+  const browser = await Browser.start();
+  try {
+    await browser.open(`http://${cluster.addresses[0]}/#/shop?group=tasks&state=running`);
+    await queue.task('report', () => {}).enqueue();
+    await browser.sees('#job-list', / report .* 1 of at most 8 /);
+    await browser.open(`http://${cluster.addresses[0]}/#/shop?group=tasks&state=finished`);
+    await browser.sees('#job-list', / done /);
+  } finally {
+    await browser.close();
+  }
+}
 
 function check(shop: Shop, deaths: string[]) {
   const [edits, runs, reports] = ['edit', 'indexed', 'dead'].map((type) => shop.events(type));
