@@ -63,12 +63,14 @@ function update(old: Node, child: Node): boolean {
   return true;
 }
 
-/** A suggested command. It names the address through which the viewer reaches the server. */
-export function command(text: string, rest = ''): Element {
+/** The option that names the address through which the viewer reaches the server. */
+export function toOption(): string {
   const address = location.protocol === 'https:' || location.port === '' ? location.origin : location.host;
-  const to = address.includes('[') ? `'${address}'` : address;
-  return element('code', {}, `sidelog ${text} --to ${to}${rest}`);
+  return `--to ${address.includes('[') ? `'${address}'` : address}`;
 }
+
+/** A suggested command. */
+export const command = (text: string, rest = ''): Element => element('code', {}, `sidelog ${text} ${toOption()}${rest}`);
 
 export const small = (...children: Child[]): Element => element('small', {}, ...children);
 

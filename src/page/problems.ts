@@ -1,5 +1,5 @@
 // Shows the problems, the notes, and the overall health badge in the header.
-import { badge, type Child, element, heading, show } from './dom.ts';
+import { badge, type Child, element, heading, show, small, toOption } from './dom.ts';
 import { counted, sum, visible } from './format.ts';
 import { linkTo, queueLabel, type Route } from './route.ts';
 import type { Finding, Snapshot } from './sight.ts';
@@ -38,7 +38,12 @@ export function showProblems(snapshot: Snapshot): void {
     if (!subjects.some((one) => one.note?.includes(note))) add(notes, status.node, note);
   for (const { subject, message, isNote } of findings)
     add(isNote ? notes : problems, nameOf(subject), message);
-  show('problems', ...section('Problems', problems), ...section('Notes', notes));
+  // The server writes these messages, and does not know the viewer's address.
+  const hasCommand = [...problems.keys(), ...notes.keys()].some((message) => /\bsidelog [a-z]/.test(message));
+  const hint = hasCommand
+    ? [small('To send a command to this server, add ', element('code', {}, toOption()))]
+    : [];
+  show('problems', ...section('Problems', problems), ...section('Notes', notes), ...hint);
   const isGood = problems.size === 0 && isWell !== false;
   const alerts = [...(isGood ? [] : [badge('warn', 'Needs attention')]), ...deadLinks(snapshot)];
   show('state', ...(alerts.length > 0 ? alerts : [badge('good', 'Healthy')]));

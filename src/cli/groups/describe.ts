@@ -9,8 +9,7 @@ import type {
   OpenRecord,
   WorkerDescription,
 } from '../../client/client.ts';
-import { type EmittedValue, omissionOf } from '../../wire/groups/task-output.ts';
-import type { StepSummary } from '../../wire/groups/task-steps.ts';
+import { type EmittedValue, omissionOf, type StepSummary } from '../../wire/groups/task-steps.ts';
 import { exactDuration } from '../../text/units.ts';
 import type { Columns } from '../output/output.ts';
 import { counted, formatAge, tableOf } from '../output/output.ts';

@@ -10,8 +10,14 @@ import {
   outputTypeOf,
   TASK_GROUP,
 } from '../../wire/groups/task-format.ts';
-import { OUTPUT_PER_PAGE, type OutputList, OutputTail } from '../../wire/groups/task-output.ts';
-import { CHECKPOINTS_PER_PAGE, listSteps, type StepList } from '../../wire/groups/task-steps.ts';
+import {
+  CHECKPOINTS_PER_PAGE,
+  listSteps,
+  OUTPUT_PER_PAGE,
+  type OutputList,
+  OutputTail,
+  type StepList,
+} from '../../wire/groups/task-steps.ts';
 
 /** The number of bytes that are shown of a key or a task's name. */
 const SHOWN_SIZE_MAX = 1_024;

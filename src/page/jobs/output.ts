@@ -1,6 +1,6 @@
 // The values that a task's job has emitted. They are read from the queue's journal log with the viewer's permissions.
 import { journalLogOf, outputKeyOf } from '../../wire/groups/task-format.ts';
-import { OUTPUT_PER_PAGE, type OutputList, OutputTail, omissionOf } from '../../wire/groups/task-output.ts';
+import { OUTPUT_PER_PAGE, type OutputList, OutputTail, omissionOf } from '../../wire/groups/task-steps.ts';
 import { Failure } from '../api.ts';
 import { type Column, element, row, small, table } from '../dom.ts';
 import { counted, visible } from '../format.ts';
