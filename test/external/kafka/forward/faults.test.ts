@@ -97,15 +97,13 @@ class Edge {
     const options = {
       address: nodes.map(({ address }) => address),
       connectTimeoutMs: 60_000,
-      requestTimeoutMs: 120_000,
     };
     return withClient(options, async (client) => {
+      const producer = client.producer(LOG, { name: 'app', deliveryTimeoutMs: Infinity });
       do {
         const numbers = Array.from({ length: 50 }, () => this.count++);
-        await client.produce(
-          LOG,
-          numbers.map((n) => ({ key: `k${n % KEYS}`, value: MARKER + n, ...change(n) })),
-        );
+        for (const n of numbers) producer.append({ key: `k${n % KEYS}`, value: MARKER + n, ...change(n) });
+        await producer.flush();
         await delay(20);
       } while (!isOver());
     });

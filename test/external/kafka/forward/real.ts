@@ -38,7 +38,10 @@ export function hasKafka(): boolean {
 /** Returns a function that calls `start` once, or resolves with false without Kafka. A hook of uvu would hide its error. */
 export function onFirstUse(start: () => Promise<void>): () => Promise<boolean> {
   let started: Promise<boolean> | undefined;
-  return async () => hasKafka() && (started ??= start().then(() => true));
+  return () => {
+    started ??= hasKafka() ? start().then(() => true) : undefined;
+    return started ?? Promise.resolve(false);
+  };
 }
 
 export async function runTool(tool: string, ...args: string[]): Promise<string> {
