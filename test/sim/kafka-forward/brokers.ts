@@ -14,6 +14,7 @@ import type { SimProcess } from '../node/process.ts';
 import { decodeRecords, type KafkaRecord, LOST_RESPONSE, ModelKafka, NOT_SENT, responseOf } from './model.ts';
 
 const TIMEOUT_MS = 1500;
+export const DELAY_MS_MAX = 3 * TIMEOUT_MS;
 const SIZE_MAX = 1_048_588;
 const PARTITIONS_MAX = 12;
 
@@ -142,7 +143,7 @@ export class SimBrokers {
       if (mood === 'down') return respond(NOT_SENT);
       process.later(TIMEOUT_MS * 1000, () => resolve(LOST_RESPONSE));
       this.#stage.scheduler.after(
-        mood === 'delays requests' ? prng.next(3000 * TIMEOUT_MS) : prng.between(200, 30_000),
+        mood === 'delays requests' ? prng.next(1000 * DELAY_MS_MAX) : prng.between(200, 30_000),
         () => {
           if (!isSameDestination(destination, this.kafka.destination)) return respond(LOST_RESPONSE);
           if (mood === 'lacks replicas') return respond(responseOf(KafkaCode.NOT_ENOUGH_REPLICAS));

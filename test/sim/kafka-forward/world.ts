@@ -15,7 +15,7 @@ import { ADMIN, Installation, Stage } from '../delivery/stage.ts';
 import type { SimProcess } from '../node/process.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { WorldResult } from '../world.ts';
-import { offsetOf, SimBrokers } from './brokers.ts';
+import { DELAY_MS_MAX, offsetOf, SimBrokers } from './brokers.ts';
 import { DAY_MS, HOUR_MS, KAFKA_DEFAULTS } from './model.ts';
 
 const LOG = 'orders';
@@ -83,6 +83,8 @@ export class KafkaForwardWorld {
       feeder.isStopping = true;
       await stage.finish(Promise.all([feeding, ...faults]), () => 'the clients did not come to rest');
       await this.#drain();
+      // A delayed request would otherwise store a record that Kafka has refused on its retry, which is a counted duplicate.
+      await stage.pass(DELAY_MS_MAX / 1000);
       this.#brokers.invalidEvery = Infinity;
       do
         await stage.finish(
