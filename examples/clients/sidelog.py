@@ -6729,7 +6729,9 @@ class Engine:
         if lease.is_canceled or lease.is_settled:
             return
         has_timed_out = lease.is_lost and lease.timeout_error(now)  # the loss was logged already
-        if settlement.action == Action.DEAD or (settlement.action == Action.AGAIN and not has_timed_out):
+        if getattr(type(ending), "is_verbatim", False):  # no code of the application has raised it
+            self._state.warn(source.label_of(lease), f"the job has no attempts left: {ending}")
+        elif settlement.action == Action.DEAD or (settlement.action == Action.AGAIN and not has_timed_out):
             self._state.warn(source.label_of(lease), "the job has failed", ending)
 
     def _interrupt(self) -> None:
@@ -8525,7 +8527,8 @@ class DebouncedCall:
         if not isinstance(debounce, Debounce):
             raise TypeError(f"debounce must be a sidelog.Debounce, not {type(debounce).__name__}")
         self.key = to_bytes("the debounce key", debounce.key)
-        ranged("the length of the debounce key", len(self.key), 1, 256)
+        if not 1 <= len(self.key) <= 256:
+            raise ValueError(f"the debounce key must have 1 to 256 bytes, not {len(self.key)}")
         delay_ms, max_wait = milliseconds("delay", debounce.delay, 3653), debounce.max_wait
         max_wait_ms = NONE if max_wait is None else milliseconds("max_wait", max_wait, 3653)
         if max_wait_ms < delay_ms:
@@ -8549,7 +8552,7 @@ class DebouncedCall:
             flags, scheduled_id, *_ = yield from send(request)
         except Refused as error:
             if error.code == Code.UNSUPPORTED_FEATURE:
-                error.args = (f"{error}; debounce needs a server after release 0.10, with active version 10",)
+                error.args = (f"{error} (release 0.11 added debounce)",)
             raise
         return scheduled_id, bool(once and flags & _DUPLICATE_FLAG)
 

@@ -1,4 +1,5 @@
 // The table of queues, each with its helper logs. A `log` of '' selects all logs.
+import { HOOK_GROUP_PREFIX } from '../wire/groups/task-format.ts';
 import { topOf, trend } from './chart.ts';
 import { badge, type Cell, type Child, element, numberColumn, stacked, textColumn } from './dom.ts';
 import { counted, size, UNKNOWN } from './format.ts';
@@ -12,6 +13,8 @@ import type { GroupView, Snapshot } from './sight.ts';
 
 const HEADS = ['Waiting', 'Running', 'Retrying', 'Scheduled', 'Recurring', 'Dead', 'Oldest', 'Done', 'Lost'];
 
+const isHook = ({ group }: GroupView): boolean => group.startsWith(HOOK_GROUP_PREFIX);
+
 /** The logs of a queue's dead letters, results and steps, unless they have queues or forwards of their own. */
 function helperLogsOf(snapshot: Snapshot, { log, group, deadLetterLog }: GroupView): [string, string][] {
   const exists = (name: string): boolean => snapshot.logs.some((one) => one.name === name);
@@ -24,7 +27,8 @@ function helperLogsOf(snapshot: Snapshot, { log, group, deadLetterLog }: GroupVi
   if (group === TASK_GROUP)
     candidates.push(['Steps and output', `${log}.${group}.steps`], ['Failed hooks', `${log}.${group}.hooks`]);
   const isConsumed = (name: string): boolean =>
-    snapshot.groups.some((one) => one.log === name) || snapshot.forwards.some((one) => one.log === name);
+    snapshot.groups.some((one) => one.log === name && !isHook(one)) ||
+    snapshot.forwards.some((one) => one.log === name);
   return candidates.filter(([, name]) => exists(name) && !isConsumed(name));
 }
 
@@ -33,7 +37,10 @@ export function helperLogNames(snapshot: Snapshot): Set<string> {
 }
 
 export function showQueues(snapshot: Snapshot, log: string): void {
-  const groups = ofTopic(snapshot, snapshot.groups, log);
+  // The overview lists a task's hook under its queue, unless the hook needs attention.
+  const isFolded = (view: GroupView): boolean =>
+    log === '' && isHook(view) && view.failed + view.deadWaiting === 0 && !view.isUnattended && !view.paused;
+  const groups = ofTopic(snapshot, snapshot.groups, log).filter((view) => !isFolded(view));
   const backlogs = groups.map((group) =>
     levels((one) => {
       const found = one.groups.find((other) => other.log === group.log && other.group === group.group);
@@ -43,7 +50,10 @@ export function showQueues(snapshot: Snapshot, log: string): void {
   const top = topOf(backlogs);
   const columns = [textColumn('Queue'), trendColumn('Backlog', top), ...HEADS.map(numberColumn)];
   const rows = groups.map((group, i) => {
-    const done = countLink(group.done, { log: group.log, group: group.group, state: 'finished' });
+    // A hook's group also counts the dead letters that it skips.
+    const done = isHook(group)
+      ? UNKNOWN
+      : countLink(group.done, { log: group.log, group: group.group, state: 'finished' });
     const totals = [ageOf(backlogs[i]!, group.oldestAgeMs), done, lostOf(group.lost)];
     const cells = group.isStale ? HEADS.map(() => UNKNOWN) : [...countsOf(snapshot, group), ...totals];
     return [nameOf(snapshot, group), trend(backlogs[i]!, top), ...cells];
@@ -90,6 +100,14 @@ function helpersOf(snapshot: Snapshot, view: GroupView): Element[] {
     const records = counted(statistics.committedEnd - statistics.logStart, 'record');
     return line(role, { log: name }, `${records}, ${size(statistics.bytes)}`);
   });
+  for (const hook of snapshot.groups.filter((one) => isHook(one) && one.log === view.deadLetterLog))
+    lines.push(
+      line(
+        hook.group,
+        { log: hook.log, group: hook.group },
+        `${counted(hook.backlog, 'dead letter')} to check`,
+      ),
+    );
   const schedule = snapshot.schedules.find((one) => one.log === log);
   if (schedule !== undefined) {
     const count = schedule.isStale ? UNKNOWN : counted(schedule.pending, 'record');

@@ -41,6 +41,7 @@ inBrowser(
     await picture('empty');
     const queue = openQueue('shop', { connection: address, resultsMs: 600_000 });
     const [more, end] = [gate(), gate()];
+    queue.task('mail', { onDead() {} }, () => {});
     const task = queue.task('export', async (_, job) => {
       await job.emit({ percent: 10 });
       await more.opened;
@@ -70,6 +71,7 @@ inBrowser(
       until(async () => (await client.logs.describe('shop')).logStart > 0),
     );
     await browser.open(`http://${address}/`);
+    await browser.sees('#groups', /^(?!.*on-dead).* shop group tasks /);
     await browser.click('1');
     await browser.sees('#job-list', /0 – – done \d\d:.* 1 deleted .*The log has deleted records/);
     await picture('finished');

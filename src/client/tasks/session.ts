@@ -127,7 +127,7 @@ export class Session {
       const scheduling = client.schedule(queue.name, { ...record, headers }, options);
       const { firstId, duplicate } = await scheduling.catch((error: ProtocolError) => {
         if (debounce !== undefined && error.code === 'UNSUPPORTED_FEATURE') {
-          const message = `debounce needs a server after release 0.10, with active version 10: ${error.message}`;
+          const message = `${error.message} (release 0.11 added debounce)`;
           throw new ProtocolError(error.status, { message, cause: error });
         }
         throw idempotencyKey === undefined ? asUnrepeatable(error) : error;

@@ -42,6 +42,9 @@ import type { Loaded, Subject } from './subject.ts';
 
 const READ_AHEAD_PAUSED =
   'The queue has too many keys or jobs to sort them all, so later jobs wait in log order.';
+const TASK_LIMITS = 'A task can have fewer attempts, a shorter timeout and its own backoff in its code.';
+const HOOK_COUNTS =
+  "This group runs one task's hook for dead jobs. Its counts include the dead jobs of other tasks.";
 const WORKER_COLUMNS = [textColumn('Worker'), numberColumn('Running'), numberColumn('Last seen')];
 
 export class GroupScreen implements Subject {
@@ -107,7 +110,12 @@ export class GroupScreen implements Subject {
       showOpened(route);
       showPushes('queue-pushes', pushesOf(latest()!, group));
       showWorkers(group);
-      show('job-settings', heading('Settings'), facts(settingsOf(group)));
+      show(
+        'job-settings',
+        heading('Settings'),
+        facts(settingsOf(group)),
+        small(group.group === TASK_GROUP ? TASK_LIMITS : ''),
+      );
     };
     return { draw, failure: list instanceof Failure ? list : null, isDenied, isPartial };
   }
@@ -148,6 +156,7 @@ function showHead(group: Group): void {
   const groupName = group.group === SQS_GROUP ? '' : small(`group ${group.group}`);
   const title = [name, groupName, stateOf(group), toolbar(...groupButtons(group))];
   const reason = group.blocked === null ? [] : [element('p', {}, visible(group.blocked))];
+  if (group.group.startsWith(HOOK_GROUP_PREFIX)) reason.push(element('p', {}, HOOK_COUNTS));
   if (group.readAheadPaused !== null) reason.push(element('p', {}, badge('warn', READ_AHEAD_PAUSED)));
   show('subject', element('div', { class: 'bar' }, ...title), ...reason);
 }

@@ -14,7 +14,7 @@ from .._core.errors import Code, Refused
 from .._core.identity import pin_of_uid
 from .._core.records import encode_batch
 from .._core.request import Operation, Request, numbers, send
-from .._core.wire import NONE, Duration, Feature, Text, long_bytes, milliseconds, ranged, text, to_bytes
+from .._core.wire import NONE, Duration, Feature, Text, long_bytes, milliseconds, text, to_bytes
 
 _TLV_IDEMPOTENCY_KEY, _TLV_DEBOUNCE = 6, 10
 _AFTER_FLAG = _DUPLICATE_FLAG = 1
@@ -38,7 +38,8 @@ class DebouncedCall:
         if not isinstance(debounce, Debounce):
             raise TypeError(f"debounce must be a sidelog.Debounce, not {type(debounce).__name__}")
         self.key = to_bytes("the debounce key", debounce.key)
-        ranged("the length of the debounce key", len(self.key), 1, 256)
+        if not 1 <= len(self.key) <= 256:
+            raise ValueError(f"the debounce key must have 1 to 256 bytes, not {len(self.key)}")
         delay_ms, max_wait = milliseconds("delay", debounce.delay, 3653), debounce.max_wait
         max_wait_ms = NONE if max_wait is None else milliseconds("max_wait", max_wait, 3653)
         if max_wait_ms < delay_ms:
@@ -62,7 +63,7 @@ class DebouncedCall:
             flags, scheduled_id, *_ = yield from send(request)
         except Refused as error:
             if error.code == Code.UNSUPPORTED_FEATURE:
-                error.args = (f"{error}; debounce needs a server after release 0.10, with active version 10",)
+                error.args = (f"{error} (release 0.11 added debounce)",)
             raise
         return scheduled_id, bool(once and flags & _DUPLICATE_FLAG)
 

@@ -153,7 +153,9 @@ class Engine:
         if lease.is_canceled or lease.is_settled:
             return
         has_timed_out = lease.is_lost and lease.timeout_error(now)  # the loss was logged already
-        if settlement.action == Action.DEAD or (settlement.action == Action.AGAIN and not has_timed_out):
+        if getattr(type(ending), "is_verbatim", False):  # no code of the application has raised it
+            self._state.warn(source.label_of(lease), f"the job has no attempts left: {ending}")
+        elif settlement.action == Action.DEAD or (settlement.action == Action.AGAIN and not has_timed_out):
             self._state.warn(source.label_of(lease), "the job has failed", ending)
 
     def _interrupt(self) -> None:

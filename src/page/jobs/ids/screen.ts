@@ -1,7 +1,7 @@
 // The screen of a job id. It shows a delayed job, and redirects to the job's page once the job is in its log.
 import type { ResolvedJobId } from '../../../wire/groups/job-locator.ts';
 import { Failure, request } from '../../api.ts';
-import { badge, byId, type Child, element, facts, heading, show } from '../../dom.ts';
+import { badge, byId, type Child, element, facts, heading, show, small } from '../../dom.ts';
 import { hrefOf, linkTo, type Route, routeTo } from '../../route.ts';
 import { dueTime, toolbar } from '../list.ts';
 import { renderValue } from '../outcome.ts';
@@ -38,7 +38,7 @@ function showDelayed(id: string, job: ResolvedJobId, record: ScheduledRecord | n
   const state =
     job.state === 'pending'
       ? [badge('good', 'Scheduled'), toolbar(...scheduledButtons(log, scheduleId!))]
-      : [badge('warn', 'Canceled')];
+      : [badge('warn', 'Canceled'), small('or replaced by a later call')];
   const pairs: [string, Child][] = [
     ['ID', element('code', {}, id)],
     ['Scheduled ID', `${scheduleId}`],

@@ -181,7 +181,7 @@ test('release 0.10 and active version 9 refuse debounce, and have limits and hoo
       assert.unreachable(),
     );
     const error = await failureOf(task.enqueue(undefined, { debounce: { key: 'k', ms: 1 } }));
-    assert.equal([error.code, /active version 10/.test(error.message)], ['UNSUPPORTED_FEATURE', true]);
+    assert.equal([error.code, /added debounce/.test(error.message)], ['UNSUPPORTED_FEATURE', true]);
     const { id } = await task.enqueue();
     await drain(queue);
     assert.equal(deaths, [id]);
