@@ -111,7 +111,11 @@ test('between nodes the quoted response travels apart from the status', () => {
     from.write(w, { report });
     return to.read(new Reader(w.copy())).report;
   };
-  const ours = { forwards: [{ lastError: 'the upstream answered 500', fullError: 'SECRET' }] };
+  const ours = {
+    forwards: [
+      { lastError: 'the upstream answered 500', fullError: 'SECRET', possiblyRepeated: 1, retimed: 2 },
+    ],
+  };
   assert.not.match(JSON.stringify(JSON.parse(pass(reportResponse, json, ours)).forwards), 'SECRET');
   assert.equal(pass(reportResponse, reportResponse, ours), ours);
 });

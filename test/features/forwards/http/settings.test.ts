@@ -84,7 +84,7 @@ const MISTAKES = [
   [[`https://u:${SECRET}@a.example/?k=${SECRET}`], /expected NAME=URL/],
   [[`.a=${HTTPS}`], /the name of a forward must have/],
   [[`a=${HTTPS}`, `a=${HTTPS}/${SECRET}`], /forward a appears twice/],
-  [[`a=u:${SECRET}@a.example`], /begins with https:\/\/, http:\/\/ or sidelog:\/\//],
+  [[`a=u:${SECRET}@a.example`], /begins with https:\/\/, http:\/\/, kafka:\/\/ or sidelog:\/\//],
   [['a='], /begins with https/],
   [[`a=https://u:${SECRET}@`], /no valid host/],
   [[`a=https://u:${SECRET}/x@a.example`], /no valid host/],

@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../../src/kafka-wire/errors.ts';
+import { DEFAULT_SETTINGS } from '../../../../src/wire/session/logs.ts';
 import { DAY_MS, HOUR_MS, LOST_RESPONSE, NOT_SENT, responseOf } from '../../../sim/kafka-forward/model.ts';
 import { ADMIN } from '../edge.ts';
 import { KafkaSite } from './support.ts';
@@ -156,6 +157,26 @@ test('after a restart, a broker that lags behind the growth of the topic does no
   site.kafka.partitionCount = 3;
   await site.drain();
   assert.is(new Set(site.kafka.records.map(({ key, partition }) => `${key} ${partition}`)).size, 7);
+});
+
+test('a log with a new log_uid discards its round and marks, and warns of its whole backlog', async () => {
+  const site = await KafkaSite.start();
+  const { edge } = site;
+  site.loseResponses((partition) => partition === 1);
+  await site.produce(30);
+  await site.produce(10);
+  const restoreUid = Buffer.from(edge.world.node.directory.find('orders').log.uid, 'hex');
+  await edge.run(edge.logs.delete({ log: 'orders' }));
+  await edge.advance(1000);
+  site.loseResponses(() => false);
+  await edge.run(edge.logs.create('orders', { ...DEFAULT_SETTINGS, restoreUid }));
+  await edge.advance(1000);
+  assert.equal(
+    [(await site.drain()).possiblyRepeated, site.duplicates(), site.producerIds.length],
+    [30, 30, 2],
+  );
+  const warning = edge.world.events.find(({ event }) => event === 'forward may repeat records');
+  assert.is(warning.fields.records, 40);
 });
 
 test.run();

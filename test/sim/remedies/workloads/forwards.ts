@@ -180,7 +180,7 @@ export class HubForwardWorkload extends ForwardWorkload {
 
 /** During the outage Kafka still describes the topic, so the damage finds a round in flight. */
 export class KafkaForwardWorkload extends ForwardWorkload {
-  readonly log = 'events';
+  readonly log = 'clicks';
   readonly modules = [FORWARDS, KAFKA_ROUNDS];
   readonly #clusters = new Map<RemedySite, ModelKafka>();
 
