@@ -149,6 +149,8 @@ export interface ReplicaContext {
   awaitsPosition?: (replica: LogReplica) => boolean;
   /** Whether a forward in this node's settings reads or writes the log. */
   isUsedByForward?: (log: string) => boolean;
+  /** Whether a forward in this node's settings delivers to Kafka. */
+  forwardsToKafka?: boolean;
   /** Resolves with the forwards that read a log, as its leader knows them. Rejects with ProtocolError. */
   forwardsOf?: (log: string) => Promise<readonly string[]>;
   /** Whether a mirror in this node's settings names the log or its topic. */

@@ -93,6 +93,7 @@ export class Forwards implements ForwardControl {
       leaderService.awaitsPosition(replica) || leaderService.awaitsTarget(replica);
     node.context.isUsedByForward = (name) =>
       this.configured.some(({ log, isLocal, targetLog }) => log === name || (isLocal && targetLog === name));
+    node.context.forwardsToKafka = this.configured.some(({ kafka }) => kafka !== undefined);
     node.context.forwardsOf = async (log) => {
       const { forwards } = await askLeader(service, SERVER_IDENTITY, DESCRIBE_FORWARDS, { log, awaited: '' });
       const configured = leaderService.forwardsOf(log).map(({ settings }) => settings.name);

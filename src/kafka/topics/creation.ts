@@ -91,6 +91,10 @@ export async function createLogs(caller: KafkaCaller, topic: NewTopic): Promise<
   if (isCompacted) await compactTopic(logs, { log, logUid }, retainMs, topic.lags);
   if (partitions > 1)
     await logs.invoke(ADD_PARTITIONS, { log, logUid, action: PartitionAction.FINISH, value: partitions });
+  // An app that produces to a sidecar for Kafka sends all of its topics there.
+  const { context } = caller.front.service.parts;
+  if (context.forwardsToKafka && !context.isUsedByForward?.(topic.name))
+    context.logEvent('warn', 'kafka topic is not forwarded', { log: topic.name });
 }
 
 function withCreator({ replicas, configs }: Pick<DeclaredTopic, 'replicas' | 'configs'>): NewDeclaration {

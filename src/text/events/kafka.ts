@@ -22,6 +22,12 @@ export const KAFKA_EVENTS: EventTable = {
     effect: 'writes continue, but such a client may stall when this node fails; this is logged only once',
     remedy: 'if the clients can reach every node, remove --kafka-brokers self on all nodes',
   },
+  'kafka topic is not forwarded': {
+    message:
+      'A Kafka client has created a topic that has no forward, on a server that forwards other topics to Kafka.',
+    effect: 'its records stay on this server, and do not reach Kafka; writes continue',
+    remedy: 'add a --forward for this log, or correct the name of the topic in the app',
+  },
   'kafka config ignored': {
     message: 'A Kafka client has set a topic config that has no effect here.',
     effect: 'the topic works without this config, and DescribeConfigs shows the real values',

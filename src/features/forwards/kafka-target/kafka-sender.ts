@@ -293,11 +293,10 @@ export class KafkaSender implements Sender {
 
   /** The partition had acknowledged every earlier sequence number of this producer, and now expects one of them. */
   #warnOfGap({ destination }: Topic, { partition }: Batch): void {
-    const { failures, settings } = this.#parts;
-    failures.warn(
+    this.#parts.failures.warn(
       'Kafka has lost records of a forward',
       `partition ${partition} of ${destination.topic} lacks records that it has acknowledged, as after an unclean leader election`,
-      `To send all records that the log still has again, run "sidelog forward move ${settings.name} earliest"`,
+      this.#session.resendAdvice,
     );
   }
 

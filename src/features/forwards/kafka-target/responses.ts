@@ -82,5 +82,7 @@ export function failureOf(partition: number, response: BatchResponse): Failure {
 }
 
 export function rejectionOf(response: BatchResponse & { kind: 'response' }): Rejection {
-  return { reason: 'refused', status: nameOfCode(response.code), answer: response.text };
+  const answer =
+    response.text || (isAboutSize(response) ? "the record is larger than the topic's max.message.bytes" : '');
+  return { reason: 'refused', status: nameOfCode(response.code), answer };
 }

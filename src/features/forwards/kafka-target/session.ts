@@ -73,6 +73,12 @@ export class KafkaSession {
     return replica.modules.view(KAFKA_ROUNDS).get(position.row.name);
   }
 
+  get resendAdvice(): string {
+    const { name } = this.#parts.settings;
+    const move = `To resend the records that the log still has, run "sidelog forward move ${name} earliest"`;
+    return `${move}, and otherwise "sidelog forward dismiss ${name}"`;
+  }
+
   /** The forward's row as it is committed. */
   get committed(): KafkaRow {
     const { replica, settings } = this.#parts;
@@ -116,6 +122,7 @@ export class KafkaSession {
     });
     this.#refuseLoop(described.destination);
     this.#refuseShrinking(described);
+    this.#warnIfReplaced(described.destination);
     // A config that the cluster no longer reports is more likely to have its last value than the default.
     const known =
       this.#topic !== null && isSameDestination(this.#topic.destination, described.destination)
@@ -223,6 +230,18 @@ export class KafkaSession {
     if (topic !== log && topic !== parsePartitionName(log)?.topic) return;
     const problem = `the target is ${log} itself, or a clone of it, so records would circulate forever`;
     throw new ForwardError('held', `${problem}: name the brokers of another cluster, or another topic`);
+  }
+
+  #warnIfReplaced(destination: Destination): void {
+    const { failures, position } = this.#parts;
+    const former = this.#topic?.destination ?? this.stored.topic?.destination;
+    const { confirmed, sent } = position.row;
+    if (former === undefined || sent === 0 || isSameDestination(former, destination)) return;
+    failures.warn(
+      'forward has another topic',
+      `the topic ${destination.topic} was recreated or changed, so it lacks the records before offset ${confirmed}`,
+      this.resendAdvice,
+    );
   }
 
   #refuseShrinking({ destination, hasLeader }: TopicDescription): void {

@@ -132,6 +132,15 @@ test('a response that is oversized, incomplete, misplaced or late acknowledges n
   }
 });
 
+test("a controller's port is not mistaken for an old broker", async () => {
+  const { broker, client, send } = await connect();
+  broker.responses.ApiVersions.apis = [];
+  broker.write = (socket) => socket.destroy();
+  await send();
+  broker.write = (socket, response) => socket.write(response);
+  assert.match(await messageOf(client.describe()), /belongs to a controller/);
+});
+
 test('a service without idempotence is named, and is not used without it', async () => {
   const { broker, client, destination } = await connect();
   for (const change of [{ error: 35 }, { error: 0, producerId: 'ff'.repeat(8) }]) {

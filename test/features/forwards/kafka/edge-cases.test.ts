@@ -179,4 +179,24 @@ test('a log with a new log_uid discards its round and marks, and warns of its wh
   assert.is(warning.fields.records, 40);
 });
 
+test('a recreated topic gets a note that says how to resend, also after a restart', async () => {
+  const site = await KafkaSite.start();
+  await site.produce(5);
+  site.kafka.recreateTopic();
+  await site.edge.crash();
+  assert.match((await site.drain()).lastError, /was recreated .* before offset 5.*forward move out earliest/);
+  await site.edge.run(site.edge.forwards.dismiss(ADMIN, 'out'));
+  await site.edge.advance(31_000, 2000);
+  assert.is((await site.drain()).lastError, '');
+});
+
+test('the dead letter of a large record names the config', async () => {
+  const site = await KafkaSite.start();
+  site.kafka.configs.set('max.message.bytes', '100');
+  await site.edge.crash();
+  await site.produce(1, () => ({ value: '0'.padEnd(200) }));
+  await site.drain();
+  assert.match((await site.edge.deadLetters())[0].answer, /max\.message\.bytes/);
+});
+
 test.run();

@@ -6,11 +6,12 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { makeToken, tokenLine } from '../../../../src/access/tokens.ts';
 import { murmur2 } from '../../../../src/features/forwards/kafka-target/placement.ts';
+import { KafkaClient } from '../../../kafka/support/client.ts';
 import { readAll, withClient } from '../../../support/clients.ts';
 import { run, serve } from '../../../support/in-process.ts';
 import { proxyTo } from '../../../support/proxy.ts';
 import { S3Mock } from '../../../support/s3-mock.ts';
-import { endAll, freeAddress, temporaryFolder } from '../../../support/sidecar.ts';
+import { endAll, freeAddress, temporaryFolder, until } from '../../../support/sidecar.ts';
 import { fileWith } from '../http/support.ts';
 import { checksum, drained, LOG, produce, series, statusWhen } from '../processes.ts';
 import { kafkaFlags } from './flags.ts';
@@ -121,6 +122,15 @@ test('a forward into its own log is refused at startup, or held if it uses anoth
   const { lastError, end } = await statusWhen(edge.address, ({ state }) => state === 'held');
   assert.match(lastError, /the target is orders itself/);
   assert.is(end, 1);
+});
+
+test('a closed port says what to check, and a topic without a forward gets a warning', async () => {
+  const edge = await serve({ args: ['--kafka', ...kafkaFlags(await freeAddress())] });
+  await failureAt(edge, /ECONNREFUSED.*check the address, and that the broker is running/);
+  const client = await KafkaClient.connect(edge.address);
+  await client.createTopics('payments');
+  await until(() => /"kafka topic is not forwarded".*"payments"/.test(edge.output.stderr));
+  client.close();
 });
 
 test.run();

@@ -16,6 +16,7 @@ import { authenticate, type SaslLogin } from './sasl.ts';
 const CONNECT_MS = 5_000;
 /** A connection is replaced after this share of its SASL session. */
 const SESSION_SHARE = 0.7;
+const IS_RUNNING = '; check the address, and that the broker is running';
 const NEEDS_SASL = "; if it requires SASL, set the forward's saslMechanism, saslUser and saslPasswordFile";
 const NEEDS_TLS =
   "; if it requires TLS or a client certificate, check the forward's tlsCa, tlsCert and tlsKey";
@@ -93,7 +94,7 @@ export class Brokers {
     const attempt = new AbortController();
     const timer = setTimeout(() => {
       this.#connectMs = Math.min(timeoutMs, 2 * limitMs);
-      attempt.abort(new Error(`no connection within ${exactDuration(limitMs)}`));
+      attempt.abort(new Error(`no connection within ${exactDuration(limitMs)}${IS_RUNNING}`));
     }, limitMs);
     this.#attempts.add(attempt);
     try {
@@ -119,7 +120,9 @@ export class Brokers {
     tls: TlsOptions | undefined,
     signal: AbortSignal,
   ): Promise<Socket> {
-    const socket = await connectToAny(rotated(await lookUp(host), this.#turn++), port, signal);
+    const socket = await lookUp(host)
+      .then((addresses) => connectToAny(rotated(addresses, this.#turn++), port, signal))
+      .catch((error: Error) => Promise.reject(new Error(`${explain(error)}${IS_RUNNING}`)));
     signal.addEventListener('abort', () => socket.destroy());
     if (tls === undefined) return socket;
     if (tls !== this.#trust?.tls) this.#trust = { tls, context: secureContextOf(tls) };

@@ -3,7 +3,7 @@
 // Invariant: any failure closes the connection, and rejects all of its requests.
 import type { Socket } from 'node:net';
 import { KafkaCode, MalformedError } from '../../../../kafka-wire/errors.ts';
-import { API_VERSIONS_LAYOUT, type MessageLayout } from '../../../../kafka-wire/messages.ts';
+import { API_VERSIONS_LAYOUT, METADATA_LAYOUT, type MessageLayout } from '../../../../kafka-wire/messages.ts';
 import { explain } from '../../../../outbound/http-exchange.ts';
 import { exactDuration } from '../../../../text/units.ts';
 import { explainCode } from '../../kafka-target/responses.ts';
@@ -74,6 +74,8 @@ export class BrokerConnection {
   request<Request, Response>(api: Api<Request, Response>, request: NoInfer<Request>): Promise<Response> {
     const version = this.versionOf(api);
     if (version !== null) return this.#send(api, version, request);
+    if (api.key === METADATA_LAYOUT.key && !this.#versions.has(api.key))
+      return Promise.reject(new Error("this port probably belongs to a controller; use a broker's listener"));
     const versions = api.versions.join(' to ');
     return Promise.reject(
       new Error(
