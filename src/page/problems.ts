@@ -39,10 +39,10 @@ export function showProblems(snapshot: Snapshot): void {
   for (const { subject, message, isNote } of findings)
     add(isNote ? notes : problems, nameOf(subject), message);
   // The server writes these messages, and does not know the viewer's address.
-  const hasCommand = [...problems.keys(), ...notes.keys()].some((message) => /\bsidelog [a-z]/.test(message));
-  const hint = hasCommand
-    ? [small('To send a command to this server, add ', element('code', {}, toOption()))]
-    : [];
+  const hint =
+    problems.size + notes.size > 0
+      ? [small('To send a command to this server, add ', element('code', {}, toOption()))]
+      : [];
   show('problems', ...section('Problems', problems), ...section('Notes', notes), ...hint);
   const isGood = problems.size === 0 && isWell !== false;
   const alerts = [...(isGood ? [] : [badge('warn', 'Needs attention')]), ...deadLinks(snapshot)];
