@@ -10,6 +10,9 @@ const NEWLINE = 0x0a;
 /** Output is gathered into writes of about this size, in bytes. */
 const WRITE_SIZE = 64 * 1024;
 
+/** The writer whose bytes stdout has taken last. All partitions share it, because it can be as large as any record. */
+let spareWriter: Writer | null = null;
+
 export function formatLines(records: readonly LogRecord[], format: Format): Buffer {
   const w = new Writer();
   for (const record of records) writeLine(w, record, format);
@@ -26,9 +29,8 @@ export class Output {
   bytes = 0;
   readonly #format: Format;
   readonly #taken: (nextOffset: number, lastTerm: number) => void;
-  #writer = new Writer();
-  /** A writer whose bytes stdout has taken. */
-  #spare: Writer | null = null;
+  /** Null while no line is waiting. */
+  #writer: Writer | null = null;
   #nextOffset = 0;
   #lastTerm = 0;
 
@@ -40,6 +42,7 @@ export class Output {
 
   /** Returns a promise when stdout is slow: wait for it before the next record. */
   add(record: LogRecord): Promise<void> | null {
+    if (this.#writer === null) [this.#writer, spareWriter] = [spareWriter ?? new Writer(), null];
     writeLine(this.#writer, record, this.#format);
     this.records++;
     this.#nextOffset = record.offset + 1;
@@ -49,15 +52,14 @@ export class Output {
 
   flush(): Promise<void> | null {
     const writer = this.#writer;
-    if (writer.length === 0) return null;
+    if (writer === null) return null;
     this.bytes += writer.length;
-    this.#writer = this.#spare ?? new Writer();
-    this.#spare = null;
+    this.#writer = null;
     const nextOffset = this.#nextOffset;
     const lastTerm = this.#lastTerm;
     return writeStdout(writer.view(), () => {
       writer.clear();
-      this.#spare = writer;
+      spareWriter = writer;
       this.#taken(nextOffset, lastTerm);
     });
   }
