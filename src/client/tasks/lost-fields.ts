@@ -112,18 +112,33 @@ export class LossCollector {
   }
 }
 
-/** Whether JSON certainly keeps all of the value. It then needs no replacer, which makes JSON.stringify much slower. */
-export function isPlainData(value: unknown, depthLeft = PLAIN_DEPTH_MAX): boolean {
-  if (typeof value === 'number') return Number.isFinite(value);
-  if (typeof value !== 'object') return typeof value === 'string' || typeof value === 'boolean';
-  if (value === null) return true;
-  if (depthLeft === 0 || 'toJSON' in value) return false;
-  const parts: unknown[] = Object.values(value);
-  if (!isPlainContainer(value, parts.length)) return false;
-  // An array with a hole and a named field has as many values as items.
-  for (const part of Array.isArray(value) ? value : parts)
-    if (!isPlainData(part, depthLeft - 1)) return false;
-  return true;
+/**
+ * Returns undefined unless JSON certainly keeps all of the value. Such a value needs no replacer, which makes
+ * JSON.stringify much slower. The result is a copy, so that a getter cannot change a part after its check.
+ */
+export function plainCopyOf(value: unknown, depthLeft = PLAIN_DEPTH_MAX): unknown {
+  if (typeof value === 'number') return Number.isFinite(value) ? value : undefined;
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
+  if (typeof value !== 'object' || depthLeft === 0 || 'toJSON' in value) return undefined;
+  const keys = Object.keys(value);
+  if (!isPlainContainer(value, keys.length)) return undefined;
+  if (Array.isArray(value)) {
+    // This also visits holes, which a named field could hide from the count of the keys.
+    const items: unknown[] = [...value];
+    for (let i = 0; i < items.length; i++) {
+      items[i] = plainCopyOf(items[i], depthLeft - 1);
+      if (items[i] === undefined) return undefined;
+    }
+    return items;
+  }
+  const copy: Container = { ...value };
+  for (const key of keys) {
+    const part = copy[key];
+    const partCopy = plainCopyOf(part, depthLeft - 1);
+    if (partCopy === undefined) return undefined;
+    if (partCopy !== part) copy[key] = partCopy;
+  }
+  return copy;
 }
 
 /** Whether an object or array with this many enumerable fields has no others that matter. */

@@ -1,7 +1,7 @@
 // Encodes, decodes and validates the JSON values of tasks.
 import { stringifyExactly, withExactIntegers } from '../json.ts';
 import { lossChecker } from '../json-loss.ts';
-import { isPlainData, LossCollector } from './lost-fields.ts';
+import { LossCollector, plainCopyOf } from './lost-fields.ts';
 import type { TaskSchema } from './types.ts';
 
 /** The header of a job that describes what JSON has removed from its input. */
@@ -30,7 +30,8 @@ function encodeWith(
   stringify: (losses: LossCollector) => string | undefined,
 ): EncodedValue {
   try {
-    if (isPlainData(value)) return { json: JSON.stringify(value), lost: null };
+    const plain = plainCopyOf(value);
+    if (plain !== undefined) return { json: JSON.stringify(plain), lost: null };
     const losses = new LossCollector();
     return { json: stringify(losses), lost: losses.describe() };
   } catch (error) {
