@@ -1,5 +1,5 @@
 // Validates JSON (RFC 8259) in UTF-8 bytes, and finds the end of each value. json.ts is its interface.
-import { hasAsciiAt, viewOf } from '../wire/bytes.ts';
+import { hasAsciiAt } from '../wire/bytes.ts';
 import { BACKSLASH, codeUnitAt, endOfPlainText, QUOTE, UNESCAPED } from './json-strings.ts';
 
 /** The maximum nesting depth of arrays and objects. */
@@ -40,13 +40,11 @@ export class JsonScanner {
   /** Whether an array or object has white space between its tokens. */
   hasSpace = false;
   readonly #bytes: Buffer;
-  readonly #view: DataView;
   /** The ends of large values, by their starts. */
   #ends: Map<number, number> | null = null;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
-    this.#view = viewOf(bytes);
   }
 
   /** Skips the only value of the input. */
@@ -109,7 +107,7 @@ export class JsonScanner {
   skipString(start: number): number {
     const bytes = this.#bytes;
     for (let at = start + 1; ; at += 2) {
-      at = endOfPlainText(this.#view, at, bytes.length);
+      at = endOfPlainText(bytes, at, bytes.length);
       if (at >= bytes.length) throw new JsonError('a string is not closed', start);
       if (bytes[at] === QUOTE) return at + 1;
       if (bytes[at] !== BACKSLASH)

@@ -11,7 +11,7 @@ const UNICODE_ESCAPE_SIZE = 6;
 /** The writer reserves room for one block at a time, as if each of its bytes needed a backslash. */
 const BLOCK_SIZE = 4096;
 /** For shorter text, creating a view costs more than it saves. */
-const VIEWED_SIZE_MIN = 96;
+const VIEWED_SIZE_MIN = 192;
 
 /** The byte that a letter after a backslash stands for, or 0. */
 export const UNESCAPED = new Uint8Array(256);
@@ -39,13 +39,15 @@ function isPlain(byte: number): boolean {
 }
 
 /** Returns the position of the next quote, backslash or control character, or at least `end` if there is none. */
-export function endOfPlainText(view: DataView, from: number, end: number): number {
+export function endOfPlainText(bytes: Buffer, from: number, end: number): number {
   let at = from;
-  for (; at + 4 <= end; at += 4) {
-    const count = plainBytesIn(view.getInt32(at, true));
-    if (count < 4) return at + count;
+  if (bytes.length >= VIEWED_SIZE_MIN) {
+    for (const view = viewOf(bytes); at + 4 <= end; at += 4) {
+      const count = plainBytesIn(view.getInt32(at, true));
+      if (count < 4) return at + count;
+    }
   }
-  while (at < end && isPlain(view.getUint8(at))) at++;
+  while (at < end && isPlain(bytes[at]!)) at++;
   return at;
 }
 
@@ -68,16 +70,16 @@ export function codeUnitAt(bytes: Buffer, at: number): number {
  * if the string contains a lone surrogate, which UTF-8 cannot represent.
  */
 export function unescaped(bytes: Buffer, start: number, end: number): Buffer | null {
-  const source = viewOf(bytes);
-  if (endOfPlainText(source, start, end) >= end) return bytes.subarray(start, end);
+  if (endOfPlainText(bytes, start, end) >= end) return bytes.subarray(start, end);
   const text = Buffer.allocUnsafe(end - start);
-  const target = text.length < VIEWED_SIZE_MIN ? null : viewOf(text);
+  const source = text.length < VIEWED_SIZE_MIN ? null : viewOf(bytes);
+  const target = source && viewOf(text);
   let size = 0;
   for (let at = start; at < end;) {
-    if (target !== null && at + 4 <= end) {
+    if (source !== null && at + 4 <= end) {
       const word = source.getInt32(at, true);
       const count = plainBytesIn(word);
-      target.setInt32(size, word, true);
+      target!.setInt32(size, word, true);
       size += count;
       at += count;
       if (count === 4) continue;

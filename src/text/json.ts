@@ -1,7 +1,7 @@
 // Reads JSON (RFC 8259) in place, as byte ranges. Unlike JSON.parse, it builds no objects, so memory use does
 // not grow with the input. It also preserves every digit of a number and every duplicate name, and reports
 // the position of an error.
-import { decodeName, hasAsciiAt, viewOf } from '../wire/bytes.ts';
+import { decodeName, hasAsciiAt } from '../wire/bytes.ts';
 import { ARRAY_START, JsonScanner, OBJECT_START, skipSpace } from './json-scanner.ts';
 import { endOfPlainText, QUOTE, unescaped } from './json-strings.ts';
 
@@ -93,7 +93,7 @@ export function stringBytes({ bytes, start, end }: JsonValue): Buffer | null {
 /** Decodes a JSON string that is a name, and so is probably short and repeated. Returns null like `stringBytes`. */
 export function nameOf(name: JsonValue): string | null {
   const { bytes, start, end } = name;
-  if (endOfPlainText(viewOf(bytes), start + 1, end) === end - 1) return decodeName(bytes, start + 1, end - 1);
+  if (endOfPlainText(bytes, start + 1, end) === end - 1) return decodeName(bytes, start + 1, end - 1);
   return stringBytes(name)?.toString() ?? null;
 }
 

@@ -16,7 +16,7 @@ import {
 import { formattingIn, NOT_UTF8, splitLines, textLines } from './input-lines.ts';
 import { Interrupt } from '../interrupt.ts';
 import { checkName } from '../operands.ts';
-import { counted, JSON_OPTION, printResult } from '../output/output.ts';
+import { counted, JSON_OPTION, printResult, wantsJson } from '../output/output.ts';
 import { CONDITION_OPTIONS, conditionsOption, produceIfUnchanged } from './conditional.ts';
 import { KEY_FIELD_DETAILS, KEY_FIELD_OPTION, keyFieldOption } from './key-field/keyed-input.ts';
 import { DUE_DETAILS, DUE_OPTIONS, dueOption, produceLater, REPLACE_OPTION } from './later.ts';
@@ -262,7 +262,8 @@ async function produce(client: Client, plan: ProducePlan, values: OptionValues):
   // The records before a wrong line are sent, so that `records` tells where to continue.
   const isDone = await interrupt.finish(producer.current.close().catch(fail));
   const seconds = Number(((performance.now() - startedMs) / 1000).toFixed(3));
-  printResult(values, { ...tally, seconds }, summaryOf(plan.log, tally));
+  // Formatting a number loads ICU's data, which takes as long as importing ten thousand records.
+  printResult(values, { ...tally, seconds }, wantsJson(values) ? '' : summaryOf(plan.log, tally));
   const stored = tally.records === 0 ? '' : `; records stored before that: ${tally.records}`;
   if (failure !== null) {
     const isSilent = await isServerSilent(client, failure);
