@@ -146,6 +146,29 @@ func TestAReaderThatReadsAhead(t *testing.T) {
 			t.Errorf("read %d records, want %d", next, count+1)
 		}
 	})
+	t.Run("ends at a Close while it waits for the early page", func(t *testing.T) {
+		fill("closed")
+		var gate sync.Mutex
+		paused := pausableProxy(t, client.Addresses[0], &gate)
+		short, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		isLocked := false
+		err := paused.Read(short, "closed", sidelog.Earliest, func(record sidelog.Record) error {
+			// From the second page on, each request is an early read, and the gate holds back the next one.
+			if record.Offset == 3 {
+				gate.Lock()
+				isLocked = true
+				time.AfterFunc(500*time.Millisecond, paused.Close)
+			}
+			return nil
+		})
+		if isLocked {
+			gate.Unlock()
+		}
+		if err == nil || short.Err() != nil {
+			t.Errorf("Close did not end the read, which returned %v", err)
+		}
+	})
 	t.Run("never continues in a new log", func(t *testing.T) {
 		fill("replaced")
 		err := client.Read(ctx, "replaced", sidelog.Earliest, func(record sidelog.Record) error {

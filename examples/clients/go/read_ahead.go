@@ -47,7 +47,11 @@ func (r *reading) finishEarlyRead() *earlyRead {
 
 // send uses the response of the early read if that read has succeeded and is the same request as q.
 func (r *reading) send(ctx context.Context, q *request) error {
+	closings := r.client.closings.Load()
 	early := r.finishEarlyRead()
+	if r.client.closings.Load() != closings {
+		return errClosed
+	}
 	if early == nil || !bytes.Equal(early.request.payload, q.payload) {
 		return r.client.call(ctx, q)
 	}
