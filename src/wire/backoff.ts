@@ -11,3 +11,16 @@ export function exponentialDelayMs(firstMs: number, maxMs: number, retries: numb
 export function withJitter(delayMs: number, random: number): number {
   return delayMs - (random * delayMs) / 2;
 }
+
+/** Jitter adds up to this fraction to the delay of a failed job. */
+const JOB_JITTER_SHARE = 1 / 5;
+
+/** The delay of a job after `attempts` failed attempts. `random` is from 0 to 1. */
+export function jobDelayMs(
+  { delayMs, maxDelayMs }: { readonly delayMs: number; readonly maxDelayMs: number },
+  attempts: number,
+  random: number,
+): number {
+  const plainMs = exponentialDelayMs(delayMs, maxDelayMs, attempts - 1);
+  return plainMs + Math.floor(plainMs * JOB_JITTER_SHARE * random);
+}

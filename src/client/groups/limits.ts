@@ -1,12 +1,10 @@
 // Limits for single jobs that are stricter than those of their group. The server does not know them, so the worker
 // enforces them through its settlements.
+import { jobDelayMs } from '../../wire/backoff.ts';
 import { DELAY_MS_MAX, Settle, type Settlement } from '../../wire/groups/groups.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { LogRecord } from '../types.ts';
 import type { Attempt, JobHandler } from './types.ts';
-
-/** As in the server's backoff. */
-const JITTER_SHARE = 0.2;
 
 export interface AttemptLimits {
   /** Infinity leaves the group's limit, here and in `timeoutMs`. */
@@ -28,9 +26,5 @@ export function withinLimits(
   if (settlement.action !== Settle.AGAIN) return settlement;
   if (attempt >= maxAttempts) return { ...settlement, action: Settle.DEAD, delayMs: NONE };
   if (backoff === null || settlement.delayMs !== NONE) return settlement;
-  const delayMs = Math.min(backoff.maxDelayMs, backoff.delayMs * 2 ** Math.min(attempt - 1, 32));
-  return {
-    ...settlement,
-    delayMs: Math.min(DELAY_MS_MAX, Math.floor(delayMs * (1 + JITTER_SHARE * Math.random()))),
-  };
+  return { ...settlement, delayMs: Math.min(DELAY_MS_MAX, jobDelayMs(backoff, attempt, Math.random())) };
 }

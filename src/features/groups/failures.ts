@@ -4,10 +4,8 @@ import type { GroupTable } from '../../replica/modules/groups/groups.ts';
 import type { GroupSettings } from '../../wire/groups/groups.ts';
 import { ERROR_SIZE_MAX, SHORT_ERROR_SIZE_MAX } from '../../wire/groups/groups.ts';
 import { shortened } from '../../wire/shortened.ts';
-import { exponentialDelayMs } from '../../wire/backoff.ts';
+import { jobDelayMs } from '../../wire/backoff.ts';
 
-/** Jitter adds up to this fraction of a delay. */
-const JITTER_SHARE = 1 / 5;
 /** The fractional parts of this number's multiples are spread more evenly than those of any other number. */
 const GOLDEN_FRACTION = (Math.sqrt(5) - 1) / 2;
 
@@ -21,9 +19,8 @@ const LONG_ERRORS_OF_DYING_LENGTH_MAX = 5 * 1024 * 1024;
 /**
  * Returns the group's backoff after the row's attempt. The claim number replaces a random source for jitter.
  */
-export function backoffMs({ delayMs, maxDelayMs }: GroupSettings, { attempts, claim }: Row): number {
-  const plainMs = exponentialDelayMs(delayMs, maxDelayMs, attempts - 1);
-  return plainMs + Math.floor(plainMs * JITTER_SHARE * ((claim * GOLDEN_FRACTION) % 1));
+export function backoffMs(settings: GroupSettings, { attempts, claim }: Row): number {
+  return jobDelayMs(settings, attempts, (claim * GOLDEN_FRACTION) % 1);
 }
 
 /**

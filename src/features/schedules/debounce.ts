@@ -2,7 +2,7 @@
 //
 // Invariant: no clock decides that a call is dropped. If a resent request may be older than the waiting record, both
 // records are appended.
-import { readU32, readU64 } from '../../wire/bytes.ts';
+import { readU32 } from '../../wire/bytes.ts';
 import { contentOf } from '../../wire/groups/groups.ts';
 import { headerText } from '../../wire/groups/task-format.ts';
 import { digestOf } from '../../wire/idempotency.ts';
@@ -10,6 +10,7 @@ import { NONE } from '../../wire/limits.ts';
 import type { DebounceFields } from '../../wire/schedules/schedules.ts';
 import type { Debounce, DebouncedRecord } from './core/debounces.ts';
 import type { ScheduleIndex } from './core/schedule-index.ts';
+import { hashOfDigest } from './finished-keys.ts';
 
 export interface DebouncedCall extends DebounceFields {
   readonly delayMs: number;
@@ -68,7 +69,5 @@ function hashOf({ key, record }: DebouncedCall): Pick<Debounce, 'hash' | 'check'
   const content = contentOf(record);
   const scope = [headerText(content?.headers ?? [], 'task'), content?.key?.toString('hex') ?? null];
   const digest = digestOf(JSON.stringify(scope), key);
-  digest[0] = 0;
-  digest[1]! &= 0x1f;
-  return { hash: readU64(digest, 0), check: readU32(digest, 8) };
+  return { hash: hashOfDigest(digest), check: readU32(digest, 8) };
 }

@@ -6,7 +6,7 @@ import { rowOf, type StoredKey } from '../../replica/modules/idempotency/key-row
 import { KEYS } from '../../replica/modules/idempotency/keys.ts';
 import { CANCELED_KEYS } from '../../replica/modules/schedules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { readU32, readU64, writeU32, writeU64 } from '../../wire/bytes.ts';
+import { readU32, writeU32, writeU64 } from '../../wire/bytes.ts';
 import { DIGEST_SIZE, digestOf } from '../../wire/idempotency.ts';
 import type { ScheduleRequest } from '../../wire/schedules/schedules.ts';
 import { fingerprintOfSchedule } from '../../wire/schedules/schedules.ts';
@@ -26,10 +26,12 @@ export function identify(
 }
 
 export function hashOfKey(idempotencyKey: Buffer): number {
-  const digest = digestOf(idempotencyKey);
-  digest[0] = 0;
-  digest[1]! &= 0x1f;
-  return readU64(digest, 0) || 1;
+  return hashOfDigest(digestOf(idempotencyKey)) || 1;
+}
+
+/** Returns 53 bits of the digest's first 8 bytes, which a number holds exactly. */
+export function hashOfDigest(digest: Buffer): number {
+  return (readU32(digest, 0) & 0x1f_ffff) * 2 ** 32 + readU32(digest, 4);
 }
 
 export interface KnownKey extends RequestKey {
