@@ -4334,7 +4334,8 @@ class Connection(asyncio.BufferedProtocol):
 
     async def resume[T](self, request: Request[T], attempt: FirstAttempt, limit: float) -> T:
         """Like `exchange`, for a request that `start` or a borrower has sent."""
-        if not await self.reclaim():
+        # Once the attempt has its outcome, the loan may carry the request of another thread.
+        if attempt.outcome is None and not await self.reclaim() and attempt.outcome is None:
             self.end()
         if attempt.outcome is not None:
             return self._parse(request, attempt.outcome)

@@ -1,5 +1,6 @@
 """The blocking client's shortcuts: a lone caller uses the socket itself, and a first attempt has no task."""
 
+import asyncio
 import contextlib
 import random
 import socket
@@ -12,6 +13,8 @@ from programs import run_program
 
 import sidelog
 from sidelog import Code
+from sidelog._core.request import Request
+from sidelog._io.attempt import FirstAttempt
 
 
 def borrow(client, log):
@@ -139,6 +142,17 @@ def test_a_borrower_gets_the_servers_error(client, log):
     with pytest.raises(sidelog.Error) as raised:
         client.describe_log("missing")
     assert (raised.value.code, raised.value.outcome_unknown) == (Code.LOG_NOT_FOUND, False)
+
+
+def test_a_call_that_has_its_outcome_leaves_the_loan_to_another_thread(client, log):
+    loan = borrow(client, log)
+    connection, attempt = loan._connection, FirstAttempt(Request(0, b"", lambda _: "parsed"))
+    attempt.set_result(b"")
+    loan._holder[None] = "another thread"
+    resuming = connection.resume(attempt.request, attempt, 1)
+    assert asyncio.run_coroutine_threadsafe(resuming, connection._loop).result(30) == "parsed"
+    del loan._holder[None]
+    assert connection.ended_at is None
 
 
 def test_a_borrower_times_out_and_its_late_response_reaches_no_other_call(server, client, log):
