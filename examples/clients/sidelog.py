@@ -189,7 +189,8 @@ def long_bytes(data: bytes) -> bytes:
 
 
 def ranged(what: str, number: int, lowest: int, highest: int) -> int:
-    if not isinstance(number, int) or not lowest <= number <= highest:
+    is_number = isinstance(number, int) and (highest == 1 or not isinstance(number, bool))  # 0 to 1 is a flag
+    if not is_number or not lowest <= number <= highest:
         raise ValueError(f"{what} must be a whole number from {lowest:,} to {highest:,}, not {number!r}")
     return number
 
@@ -5766,7 +5767,7 @@ TIMEOUT_GRACE = 10.0  # seconds from the timeout until the worker abandons the h
 _JITTER_SHARE = 0.2  # as in the server's backoff
 _DELAY_MS_MAX = 7 * 86_400_000
 # From this attempt on, a job whose lease has expired runs alone, so that a job that crashes the process
-# uses only its own attempts.
+# uses only its own attempts. As on the server, only the group's max_attempts lowers this number.
 _ISOLATED_FROM_ATTEMPT = 3
 
 
@@ -5811,7 +5812,6 @@ class Lease:
     token: bytes
     seconds: float
     is_suspect: bool
-    is_alone: bool = False  # an earlier lease of the job has expired
     timeout: float = math.inf  # the limit for one attempt
     result_size_max: int | None = None  # None if the group keeps no results
     pin: bytes = NO_EXT  # of the log, if the claim named one
@@ -5832,8 +5832,7 @@ class Lease:
         """Applies the job's own limits. A job that has used up its attempts does not run, even alone."""
         job, self.limits = self.job, limits
         self.job = replace(job, max_attempts=int(min(job.max_attempts, limits.max_attempts)))
-        isolated_from = min(_ISOLATED_FROM_ATTEMPT, self.job.max_attempts)
-        self.is_suspect = self.is_alone and isolated_from <= job.attempt <= limits.max_attempts
+        self.is_suspect &= job.attempt <= limits.max_attempts
         self.has_own_timeout, self.timeout = limits.timeout < self.timeout, min(limits.timeout, self.timeout)
 
     @property
@@ -5958,7 +5957,7 @@ class GroupRequests:
             record = decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time)
             job = Job(record, attempt, max_attempts, unpack_from(">Q", token, 20)[0], log=self.log)
             is_suspect = bool(flags & 1) and attempt >= min(_ISOLATED_FROM_ATTEMPT, max_attempts)
-            leases.append(Lease(job, token, lease_ms / 1000, is_suspect, bool(flags & 1)))
+            leases.append(Lease(job, token, lease_ms / 1000, is_suspect))
         ext = fields.end()
         timeout_ms = Fields(ext.get(_TLV_TIMEOUT, bytes(4))).number("I")
         size_max = Fields(ext[_TLV_RESULT_SIZE_MAX]).number("I") if _TLV_RESULT_SIZE_MAX in ext else None
@@ -9223,6 +9222,11 @@ def _is_same(wanted: Any, stored: Any) -> bool:
 # With the default backoff, a failing hook is retried for about 80 minutes.
 _HOOK_SETTINGS: GroupSettings = {"max_attempts": 25, "job_timeout": 600}
 _RESUME_SECONDS = 3600  # a hook that is declared again within this time, as after a rollback, misses no death
+_REGISTRATION_WAIT = 2.0  # seconds for which a worker's jobs wait for the groups of its hooks
+_CHECK_INTERVAL = 30.0  # seconds between checks for removed hooks
+_CHECK_TIMEOUT_dead_hooks = 10.0
+# These checks span five minutes. A restart or a failover leaves a group without workers for a shorter time.
+_IDLE_CHECKS_MIN = 11
 
 
 class DeadHooks:
@@ -9231,79 +9235,130 @@ class DeadHooks:
     def __init__(self, owner: BaseQueue[Any], log_uid: bytes):
         self.owner, self.log_uid = owner, log_uid
         self.dead_log = ""
-        self.has_undeclared = False  # workers of another release still run a hook that this one lacks
         self._tasks = [name for name, task in owner._tasks.items() if task._on_dead is not None]
         # This log receives the dead letters whose hook has failed. It also marks the groups of the queue.
         self._failures_log = f"{owner.name}.{TASK_GROUP}.hooks"
         self._dead_log_uid = ""  # when the hooks were first registered
+        self._unregistered = set(self._tasks)
+        self._jobs_started_at: datetime | None = None
+        self._warn: Warn = lambda _: None
+        self._check_at = time.monotonic() + _CHECK_INTERVAL
+        self._idle_checks: dict[str, int] = {}  # consecutive checks that found an undeclared group idle
 
-    def apply(self, warn: Warn) -> Operation[None]:
-        """Creates the groups of the declared hooks, and deletes those of other hooks that have no worker."""
+    def open(self, warn: Warn) -> Operation[None]:
+        self._warn = warn
         self.dead_log = (yield from describe_group(self.owner.name, TASK_GROUP)).dead_log
+
+    def register_all(self) -> Operation[None]:
+        """Creates the groups of the declared hooks."""
         for task in self._tasks:
             yield from self.register(task)
-        try:
-            yield from self.remove_undeclared()
-        except Refused as error:
-            if error.code != Code.FORBIDDEN:
-                raise
-            warn(f"the group of a removed hook on_dead could not be deleted: {error}")
+
+    async def register_before_jobs(self, session: Session) -> None:
+        """Waits only briefly, so that jobs run in any case. The companions retry, and report errors."""
+        with contextlib.suppress(Error, TimeoutError):
+            await asyncio.wait_for(session.run(self.register_all()), _REGISTRATION_WAIT)
+        self._jobs_started_at = self._jobs_started_at or datetime.now(UTC)
 
     def companions(self) -> list[Companion]:
         return [Companion(self.dead_log, self._group_of(task), _Hook(self, task)) for task in self._tasks]
 
     def register(self, task: str) -> Operation[LogInfo]:
         try:
-            return (yield from self._register(self._group_of(task)))
+            return (yield from self._register(task))
         except Refused as error:
             if error.code == Code.FORBIDDEN:
                 error.args = (
-                    f"the hook on_dead of the task {task!r} cannot be registered: {error}; "
-                    "call queue.setup() once with the permission admin, "
+                    f"the hook on_dead of the task {task!r} cannot be registered, so it misses deaths: "
+                    f"{error}; call queue.setup() once with the permission admin, "
                     f"and give workers consume on {self.dead_log}",
                 )
             raise
 
-    def remove_undeclared(self) -> Operation[None]:
-        declared = {self._group_of(task) for task in self._tasks}
-        listing = list_groups(self.dead_log)
-        groups = (yield from unless_refused(listing, Code.FORBIDDEN, Code.LOG_NOT_FOUND)) or []
-        undeclared = [
-            each for each in groups if each.dead_log == self._failures_log and each.name not in declared
-        ]
-        self.has_undeclared = any(group.worker_count for group in undeclared)
-        for group in undeclared:
-            if group.worker_count == 0:
-                journal = yield from self.owner._setup.create_journal()
-                info = yield from describe_log(KnownLogs(), self.dead_log)
-                record = Record(b"%d" % group.lowest_offset, _position_key(info, group.name))
-                pin = pin_of_uid(bytes.fromhex(journal.uid))
-                yield from ProducerPool(journal.name, pin, allows_duplicates=True).append(encode(record))
-                yield from unless_refused(delete_group(self.dead_log, group.name), Code.GROUP_NOT_FOUND)
+    async def check_removed(self, session: Session) -> None:
+        """Deletes the groups of removed hooks if a check is due. Checks end when a permission is missing."""
+        if time.monotonic() < self._check_at:
+            return
+        self._check_at = time.monotonic() + _CHECK_INTERVAL
+        try:
+            await asyncio.wait_for(session.run(self._check_removed()), _CHECK_TIMEOUT_dead_hooks)
+        except (Error, TimeoutError) as error:
+            if isinstance(error, Refused) and error.code == Code.FORBIDDEN:
+                self._check_at = math.inf
 
-    def _register(self, group: str) -> Operation[LogInfo]:
-        log = self.dead_log
+    def _check_removed(self) -> Operation[None]:
+        declared = {self._group_of(task) for task in self._tasks}
+        previous, self._idle_checks = self._idle_checks, {}  # a check that fails restarts every count
+        for group in (yield from list_groups(self.dead_log)):
+            if group.dead_log != self._failures_log or group.name in declared or group.worker_count:
+                continue
+            self._idle_checks[group.name] = previous.get(group.name, 0) + 1
+            if self._idle_checks[group.name] < _IDLE_CHECKS_MIN:
+                continue
+            # The statistics do not show whether a retried call has finished, unless the backlog is empty.
+            if group.dead_waiting or (group.retried and group.backlog):
+                self._warn_of_kept(group.name, "it has dead or retried calls")
+            else:
+                yield from unless_refused(self._delete(group.name, group.lowest_offset), Code.GROUP_NOT_FOUND)
+
+    def _delete(self, group: str, position: int) -> Operation[None]:
+        try:
+            journal = yield from self.owner._setup.create_journal()
+            info = yield from describe_log(KnownLogs(), self.dead_log)
+            record = Record(b"%d" % position, _position_key(info, group))
+            pin = pin_of_uid(bytes.fromhex(journal.uid))
+            yield from ProducerPool(journal.name, pin, allows_duplicates=True).append(encode(record))
+            yield from delete_group(self.dead_log, group)
+        except Refused as error:
+            if error.code == Code.FORBIDDEN:
+                self._warn_of_kept(group, "this worker lacks the permission to delete it")
+            raise
+        del self._idle_checks[group]
+        self._warn(
+            f"the queue has deleted the group {group}, whose hook on_dead has had no worker for 5 minutes; "
+            "the hook will skip deaths unless it is declared again within an hour"
+        )
+
+    def _warn_of_kept(self, group: str, reason: str) -> None:
+        self._warn(
+            f"the queue keeps the group of a hook on_dead that has no worker, because {reason}; "
+            f"if you have removed the hook, run: sidelog group delete {self.dead_log} {group}"
+        )
+
+    def _register(self, task: str) -> Operation[LogInfo]:
+        log, group = self.dead_log, self._group_of(task)
         info = yield from unless_refused(describe_log(KnownLogs(), log), Code.LOG_NOT_FOUND)
         if info is None:  # the server would recreate the log only with its next dead letter
             yield from create_log(KnownLogs(), log, False)
             info = yield from describe_log(KnownLogs(), log)
         self._dead_log_uid = self._dead_log_uid or info.uid
         if (yield from unless_refused(describe_group(log, group), Code.GROUP_NOT_FOUND)) is None:
-            start = yield from self._start_of(info, group)
+            start = yield from self._start_of(info, task)
             settings: GroupSettings = {**_HOOK_SETTINGS, "dead_log": self._failures_log, "start": start}
             yield from unless_refused(
                 send(define_group_request(log, group, settings)), Code.GROUP_EXISTS
             )
+        self._unregistered.discard(task)
         return info
 
-    def _start_of(self, info: LogInfo, group: str) -> Operation[Any]:
+    def _start_of(self, info: LogInfo, task: str) -> Operation[GroupStart]:
         if info.uid != self._dead_log_uid:
             return "earliest"
-        reading = KeyReader(journal_log_of(self.owner.name), _position_key(info, group)).read_all()
-        removals = yield from unless_refused(reading, Code.LOG_NOT_FOUND, Code.NO_KEY_INDEX)
-        if not removals or time.time() - removals[-1].append_time / 1000 >= _RESUME_SECONDS:
-            return "latest"
-        return max(info.log_start, removals[-1].json())
+        key = _position_key(info, self._group_of(task))
+        reading = KeyReader(journal_log_of(self.owner.name), key).read_all()
+        if removals := (yield from unless_refused(reading, Code.LOG_NOT_FOUND, Code.NO_KEY_INDEX)):
+            position: int = removals[-1].json()
+            resumes = time.time() - removals[-1].append_time / 1000 < _RESUME_SECONDS
+            start = max(info.log_start, position) if resumes else info.committed_end
+            if start > position:
+                skipped = f"the offsets {position} to {start - 1} of {self.dead_log}"
+                self._warn(f"the hook on_dead of the task {task!r} was removed, and skips {skipped}")
+            if resumes:
+                return start
+        # A group that is created late also covers the jobs that this worker has run meanwhile.
+        if task in self._unregistered and self._jobs_started_at is not None:
+            return self._jobs_started_at
+        return info.committed_end
 
     def _group_of(self, task: str) -> str:
         """Several queues can share a dead-letter log, and a task's name can be as long as a group's."""
@@ -10721,7 +10776,8 @@ class TaskDispatcher(Dispatcher):
         self._retired_runs[log] = RetiredRuns(log, log_uid, warn)
         hooks = self._hooks.setdefault(log, self._queues[log]._hooks_for(log_uid))
         hooks.log_uid = log_uid
-        await session.run(hooks.apply(warn))
+        await session.run(hooks.open(warn))
+        await hooks.register_before_jobs(session)
         return pin_of_uid(log_uid)
 
     def companions_of(self, log: str) -> list[Companion]:
@@ -10734,10 +10790,9 @@ class TaskDispatcher(Dispatcher):
                     lease.restrict(limits)
 
     async def maintain(self, session: Session, log: str) -> None:
+        await self._hooks[log].check_removed(session)
         if crons := self._queues[log]._setup.crons:
             await session.run(recreate_crons(log, crons))
-        if self._hooks[log].has_undeclared:
-            await session.run(self._hooks[log].remove_undeclared())
 
     def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
         job, loop = lease.job, asyncio.get_running_loop()
@@ -10858,7 +10913,9 @@ class RemoteQueue:
     async def setup(self, warn: Warn, hooks_for: Callable[[bytes], DeadHooks]) -> None:
         await self._connect()
         info = await self._run(self._session.router.on_any_cluster(lambda: self._setup.apply(warn)))
-        await self._run(hooks_for(bytes.fromhex(info.uid)).apply(warn))
+        hooks = hooks_for(bytes.fromhex(info.uid))
+        await self._run(hooks.open(warn))
+        await self._run(hooks.register_all())
 
     async def enqueue(self, submission: Submission) -> list[Enqueued]:
         await self._connect()
@@ -12016,7 +12073,7 @@ class BaseQueue[ClientT](abc.ABC):
 
 # ---- _tasks/async_queue.py
 
-_CHECK_TIMEOUT = 5.0
+_CHECK_TIMEOUT_async_queue = 5.0
 
 
 class AsyncTask[InputT, ResultT](BaseTask[InputT, ResultT]):
@@ -12137,7 +12194,7 @@ class AsyncQueue(BaseQueue[AsyncClient]):
     async def _check_setup(self) -> None:
         """Fails an application's startup if its worker cannot run. The worker itself waits out an outage."""
         try:
-            deadline = deadline_after(_CHECK_TIMEOUT)
+            deadline = deadline_after(_CHECK_TIMEOUT_async_queue)
             await self._call(lambda backend: backend.setup(lambda _: None, self._hooks_for), deadline)
         except Error as error:
             if not error.retriable:

@@ -262,7 +262,7 @@ export class Worker {
       if (limits) lease.restrict(limits);
       const isWanted = !this.#isStopping && this.#isolating === null && begun.length < free;
       if (!isWanted) this.#settle(lease, NOT_BEGUN);
-      else if (isSuspect(answer.claimed[i]!, lease)) this.#isolate(lease);
+      else if (isSuspect(answer.claimed[i]!, answer, lease)) this.#isolate(lease);
       else begun.push(lease);
     });
     if (begun.length > 0) this.#starts.add(begun);
@@ -356,8 +356,11 @@ export class Worker {
   }
 }
 
-/** A job that has used up its own attempts does not run again, so it needs no isolation. */
-function isSuspect({ alone, attempt }: Claimed, { job, limits }: Lease): boolean {
+/**
+ * Uses the group's limit, as the server does. The server gives earlier attempts to busy workers, and each of them
+ * would stop claiming until it is idle. A job that has used up its own attempts does not run, so it needs no isolation.
+ */
+function isSuspect({ alone, attempt }: Claimed, { maxAttempts }: ClaimAnswer, { limits }: Lease): boolean {
   if (!alone || attempt > (limits?.maxAttempts ?? Infinity)) return false;
-  return attempt >= Math.min(ISOLATED_FROM_ATTEMPT, job.maxAttempts);
+  return attempt >= Math.min(ISOLATED_FROM_ATTEMPT, maxAttempts);
 }

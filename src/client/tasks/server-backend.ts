@@ -16,6 +16,7 @@ import { DeadHooks } from './dead-hooks.ts';
 import { cancelJob, locate, statusOf } from './jobs.ts';
 import { refuseExhausted } from './limits.ts';
 import { followOutput } from './output.ts';
+import { RemovedHooks } from './removed-hooks.ts';
 import { RetiredRuns } from './retired-runs.ts';
 import { permanentId, runJob } from './runner.ts';
 import { Session } from './session.ts';
@@ -59,7 +60,7 @@ export class ServerBackend implements Backend {
     return this.#use(async (session) => {
       await session.prepare();
       await applySettings(session);
-      await DeadHooks.apply(session);
+      await (await DeadHooks.open(session)).register(session.client);
     });
   }
 
@@ -97,7 +98,8 @@ export class ServerBackend implements Backend {
       await session.prepare();
       await applySettings(session);
       await warnOfOmittedOptions(client, queue);
-      hooks = await DeadHooks.apply(session);
+      hooks = await DeadHooks.open(session);
+      await hooks.registerBeforeJobs(options.signal);
     } catch (error) {
       if (!options.signal.aborted) throw error;
     } finally {
@@ -107,7 +109,7 @@ export class ServerBackend implements Backend {
     const { onError = warnOfError.bind(null, session) } = options;
     const ended = new AbortController();
     void keepCrons(client, queue, ended.signal);
-    void hooks.watchUndeclared(ended.signal);
+    void new RemovedHooks(session, hooks).watch(ended.signal);
     const stopHooks = new AbortController();
     const leaveSignal = whenAborted(options.signal, () => stopHooks.abort());
     const hooksEnded = hooks.work({ ...options, untilEmpty: false, signal: stopHooks.signal });

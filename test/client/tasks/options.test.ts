@@ -75,6 +75,19 @@ test('a crash counts as an attempt, and the hook gets the input and the error', 
   assert.ok(Math.abs(Date.now() - diedAt) < 60_000);
 });
 
+test('a busy worker runs the last attempt of a task with few attempts after a crash', async () => {
+  const { client, queue: open } = await start();
+  const queue = open('shop');
+  const [started, finished] = [gate(), gate()];
+  const mail = await queue.task('mail', { maxAttempts: 2 }, () => 'sent').enqueue();
+  await client.claim('shop', 'tasks', { leaseMs: 500 });
+  await queue.task('export', () => Promise.all([started.open(), finished.opened])).enqueue();
+  void queue.work({ parallel: 3 });
+  await started.opened;
+  const { state, attempts } = await queue.status(mail.id, { maxWaitMs: 4000 }).finally(finished.open);
+  assert.equal([state, attempts], ['done', 2]);
+});
+
 test('a hook covers only later deaths of its task, even if they are retried or discarded first', async () => {
   const { client, queue: open } = await start();
   const before = open('shop');
@@ -97,17 +110,41 @@ test('a hook covers only later deaths of its task, even if they are retried or d
   assert.equal(deaths, ['a', 'b', 'a']);
 });
 
-test('a removed hook has no group, and one that returns soon misses no death', async () => {
+test('a worker without a hook keeps its group while the workers of that hook restart', async () => {
   const { client, queue: open } = await start();
-  const deaths = [];
   const [hooked, plain] = [open('shop'), open('shop')];
-  hooked.task('mail', { onDead: (input) => deaths.push(input) }, giveUp);
+  hooked.task('mail', { onDead() {} }, giveUp);
   await hooked.setup();
-  await plain.task('mail', giveUp).enqueue('meanwhile');
+  await plain.setup();
   await drain(plain);
-  assert.equal(await client.groups.list(DEAD_LOG), []);
-  await drain(hooked);
-  assert.equal(deaths, ['meanwhile']);
+  assert.is((await client.groups.list(DEAD_LOG)).length, 1);
+});
+
+/** Closes the connection at each request that names the dead-letter log, until `isDown` is false. */
+async function withoutDeadLog(address: string) {
+  const proxy = await proxyTo(address);
+  const outage = { address: proxy.address, isDown: true };
+  proxy.onRequest = (chunk, { upstream }) =>
+    outage.isDown && chunk.includes(DEAD_LOG) ? upstream.destroy() : upstream.write(chunk);
+  return outage;
+}
+
+test('jobs run while the dead-letter log is unavailable, and a new hook gets their deaths later', async () => {
+  const { server, queue: open } = await start();
+  await open('shop').setup();
+  const outage = await withoutDeadLog(server.address);
+  const deaths = [];
+  for (const options of [{}, { onDead: (input) => deaths.push(input) }]) {
+    const queue = open('shop', { connection: outage.address });
+    const name = 'onDead' in options ? 'hooked' : 'plain';
+    const { id } = await queue.task('mail', options, giveUp).enqueue(name);
+    void queue.work({ onError() {} });
+    assert.is((await open('shop').status(id, { maxWaitMs: 8000 })).state, 'dead', name);
+    if (name === 'plain') await queue.close();
+  }
+  outage.isDown = false;
+  await until(() => deaths.length > 0);
+  assert.equal(deaths, ['hooked']);
 });
 
 test('a running hook survives a worker without it, and the deletion of the dead-letter log', async () => {
@@ -125,7 +162,7 @@ test('a running hook survives a worker without it, and the deletion of the dead-
   await until(() => deaths.length === 1);
 });
 
-test('a worker without admin runs a hook that setup has created, and refuses to start without it', async () => {
+test('a worker without admin runs a hook that setup has created, and runs jobs without it', async () => {
   const admin = await start();
   const deaths = [];
   const define = (queue, name) => queue.task(name, { onDead: (input) => deaths.push(input) }, giveUp);
@@ -138,10 +175,10 @@ test('a worker without admin runs a hook that setup has created, and refuses to 
   await mail.enqueue('a');
   await drain(mail.queue);
   assert.equal(deaths, ['a']);
-  assert.match(
-    (await failureOf(drain(define(open('shop'), 'new').queue))).message,
-    'call queue.setup() once',
-  );
+  const added = define(open('shop'), 'new');
+  const { id } = await added.enqueue('b');
+  assert.match((await failureOf(drain(added.queue))).message, 'call queue.setup() once');
+  assert.is((await added.queue.status(id)).state, 'dead');
 });
 
 test('the last of concurrent debounced calls runs, and HTTP shares their keys', async () => {

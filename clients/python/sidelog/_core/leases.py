@@ -46,7 +46,7 @@ TIMEOUT_GRACE = 10.0  # seconds from the timeout until the worker abandons the h
 _JITTER_SHARE = 0.2  # as in the server's backoff
 _DELAY_MS_MAX = 7 * 86_400_000
 # From this attempt on, a job whose lease has expired runs alone, so that a job that crashes the process
-# uses only its own attempts.
+# uses only its own attempts. As on the server, only the group's max_attempts lowers this number.
 _ISOLATED_FROM_ATTEMPT = 3
 
 
@@ -91,7 +91,6 @@ class Lease:
     token: bytes
     seconds: float
     is_suspect: bool
-    is_alone: bool = False  # an earlier lease of the job has expired
     timeout: float = math.inf  # the limit for one attempt
     result_size_max: int | None = None  # None if the group keeps no results
     pin: bytes = NO_EXT  # of the log, if the claim named one
@@ -112,8 +111,7 @@ class Lease:
         """Applies the job's own limits. A job that has used up its attempts does not run, even alone."""
         job, self.limits = self.job, limits
         self.job = replace(job, max_attempts=int(min(job.max_attempts, limits.max_attempts)))
-        isolated_from = min(_ISOLATED_FROM_ATTEMPT, self.job.max_attempts)
-        self.is_suspect = self.is_alone and isolated_from <= job.attempt <= limits.max_attempts
+        self.is_suspect &= job.attempt <= limits.max_attempts
         self.has_own_timeout, self.timeout = limits.timeout < self.timeout, min(limits.timeout, self.timeout)
 
     @property
@@ -238,7 +236,7 @@ class GroupRequests:
             record = decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time)
             job = Job(record, attempt, max_attempts, unpack_from(">Q", token, 20)[0], log=self.log)
             is_suspect = bool(flags & 1) and attempt >= min(_ISOLATED_FROM_ATTEMPT, max_attempts)
-            leases.append(Lease(job, token, lease_ms / 1000, is_suspect, bool(flags & 1)))
+            leases.append(Lease(job, token, lease_ms / 1000, is_suspect))
         ext = fields.end()
         timeout_ms = Fields(ext.get(_TLV_TIMEOUT, bytes(4))).number("I")
         size_max = Fields(ext[_TLV_RESULT_SIZE_MAX]).number("I") if _TLV_RESULT_SIZE_MAX in ext else None

@@ -133,7 +133,8 @@ def long_bytes(data: bytes) -> bytes:
 
 
 def ranged(what: str, number: int, lowest: int, highest: int) -> int:
-    if not isinstance(number, int) or not lowest <= number <= highest:
+    is_number = isinstance(number, int) and (highest == 1 or not isinstance(number, bool))  # 0 to 1 is a flag
+    if not is_number or not lowest <= number <= highest:
         raise ValueError(f"{what} must be a whole number from {lowest:,} to {highest:,}, not {number!r}")
     return number
 

@@ -50,7 +50,8 @@ class TaskDispatcher(Dispatcher):
         self._retired_runs[log] = RetiredRuns(log, log_uid, warn)
         hooks = self._hooks.setdefault(log, self._queues[log]._hooks_for(log_uid))
         hooks.log_uid = log_uid
-        await session.run(hooks.apply(warn))
+        await session.run(hooks.open(warn))
+        await hooks.register_before_jobs(session)
         return pin_of_uid(log_uid)
 
     def companions_of(self, log: str) -> list[Companion]:
@@ -63,10 +64,9 @@ class TaskDispatcher(Dispatcher):
                     lease.restrict(limits)
 
     async def maintain(self, session: Session, log: str) -> None:
+        await self._hooks[log].check_removed(session)
         if crons := self._queues[log]._setup.crons:
             await session.run(recreate_crons(log, crons))
-        if self._hooks[log].has_undeclared:
-            await session.run(self._hooks[log].remove_undeclared())
 
     def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
         job, loop = lease.job, asyncio.get_running_loop()

@@ -59,7 +59,9 @@ class RemoteQueue:
     async def setup(self, warn: Warn, hooks_for: Callable[[bytes], DeadHooks]) -> None:
         await self._connect()
         info = await self._run(self._session.router.on_any_cluster(lambda: self._setup.apply(warn)))
-        await self._run(hooks_for(bytes.fromhex(info.uid)).apply(warn))
+        hooks = hooks_for(bytes.fromhex(info.uid))
+        await self._run(hooks.open(warn))
+        await self._run(hooks.register_all())
 
     async def enqueue(self, submission: Submission) -> list[Enqueued]:
         await self._connect()

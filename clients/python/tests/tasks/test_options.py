@@ -1,9 +1,12 @@
 """A task's own limits, its hook for dead jobs, and debounce, on a server and in the test mode."""
 
 import asyncio
+import contextlib
+import dataclasses
 import itertools
 import threading
 import time
+from unittest import mock
 
 import pytest
 
@@ -11,6 +14,9 @@ import sidelog
 from sidelog._core.identity import pin_of_uid
 from sidelog._core.leases import GroupRequests
 from sidelog._core.request import send
+from sidelog._io.session import Session
+from sidelog._tasks import dead_hooks
+from sidelog._work import source
 
 
 def fail(value):
@@ -21,10 +27,21 @@ def give_up(value):
     raise sidelog.Dead("gave up")
 
 
+@contextlib.contextmanager
+def working(queue, **options):
+    worker = queue.worker(**options).start()
+    try:
+        yield
+    finally:
+        worker.stop()
+        worker.join()
+
+
 def test_invalid_options_are_refused_when_the_task_is_defined():
     queue = sidelog.Queue("shop", job_timeout=1)
     for options, message in [
         ({"max_attempts": 11}, "at most the queue's 10, not 11"),
+        ({"max_attempts": True}, "must be a whole number"),
         ({"job_timeout": 2}, "at most the queue's 1,"),
         ({"job_timeout": 0}, "no limit"),
         ({"delay": 2, "max_delay": 1}, "at most its max_delay"),
@@ -87,6 +104,18 @@ def test_a_crash_counts_as_an_attempt_and_the_hook_gets_the_input_and_the_error(
     assert dead.error == "the lease expired"
 
 
+def test_a_busy_worker_runs_the_last_attempt_of_a_task_with_few_attempts_after_a_crash(queue, client):
+    release = threading.Event()
+    mail = queue.task(lambda: "sent", name="mail", max_attempts=2).enqueue()
+    pin = pin_of_uid(bytes.fromhex(client.describe_log(queue.log).uid))
+    client._run(send(GroupRequests(queue.log, queue.group, "crashes", 500).claim(1, 0, pin)), None)
+    queue.task(lambda: release.wait(), name="export").enqueue()
+    with working(queue, parallel=3):
+        status = queue.wait(mail.id, 4)
+        release.set()
+    assert (status.state, status.attempts) == ("done", 2)
+
+
 async def test_an_async_hook_covers_only_later_deaths_and_delays_no_job(queue):
     queue.task(give_up).enqueue("early")
     await asyncio.to_thread(queue.work, until_empty=True)
@@ -108,15 +137,79 @@ async def test_an_async_hook_covers_only_later_deaths_and_delays_no_job(queue):
     await hooked.close()
 
 
-def test_a_removed_hook_has_no_group_and_one_that_returns_soon_misses_no_death(queue, client):
-    deaths, hooked = [], sidelog.Queue(queue.name, client=client)
+@pytest.fixture
+def frequent_checks(monkeypatch):
+    monkeypatch.setattr(source, "_MAINTENANCE_INTERVAL", 0.002)
+    monkeypatch.setattr(dead_hooks, "_CHECK_INTERVAL", 0, raising=False)
+
+
+def wait_until(holds):
+    deadline = time.monotonic() + 8
+    while not holds():
+        assert time.monotonic() < deadline
+        time.sleep(0.005)
+
+
+def with_hook(queue, deaths):
+    hooked = sidelog.Queue(queue.name, client=queue.client)
     hooked.task(give_up, on_dead=lambda value, _: deaths.append(value))
-    hooked.setup()
-    queue.task(give_up).enqueue("meanwhile")
+    return hooked
+
+
+def test_a_worker_without_a_hook_keeps_its_group_while_the_workers_of_that_hook_restart(queue, client):
+    with_hook(queue, []).setup()
+    queue.setup()
     queue.work(until_empty=True)
-    assert client.list_groups(f"{queue.log}.tasks.dead") == []
+    assert len(client.list_groups(f"{queue.log}.tasks.dead")) == 1
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+@pytest.mark.usefixtures("frequent_checks")
+def test_a_rolled_back_hook_loses_its_group_and_skips_no_death_silently(queue, caplog, monkeypatch, is_late):
+    deaths, task = [], queue.task(give_up)
+    hooked = with_hook(queue, deaths)
+    with working(queue):
+        queue.wait(task.enqueue("early").id)
+        hooked.setup()
+        wait_until(lambda: queue.client.list_groups(f"{queue.log}.tasks.dead") == [])
+        queue.wait(task.enqueue("meanwhile").id)
+    if is_late:
+        monkeypatch.setattr(dead_hooks, "_RESUME_SECONDS", 0)
     hooked.work(until_empty=True)
-    assert deaths == ["meanwhile"]
+    assert deaths == ([] if is_late else ["meanwhile"])
+    assert ("skips the offsets 1 to 1" in caplog.text) == is_late
+
+
+@pytest.mark.usefixtures("frequent_checks")
+def test_a_removed_hook_keeps_a_group_that_has_a_dead_call(queue, client, caplog):
+    hooked = sidelog.Queue(queue.name, client=client)
+    hooked.task(give_up, on_dead=lambda value, _: give_up(value)).enqueue("a")
+    hooked.work(until_empty=True)
+    real = dead_hooks.group_info.list_groups
+
+    def without_workers(*arguments):  # the server counts a worker for a while after it has stopped
+        return [dataclasses.replace(group, worker_count=0) for group in (yield from real(*arguments))]
+
+    with mock.patch.object(dead_hooks.group_info, "list_groups", without_workers), working(queue):
+        wait_until(lambda: "has dead or retried calls" in caplog.text)
+    assert [group.dead_waiting for group in client.list_groups(f"{queue.log}.tasks.dead")] == [1]
+
+
+@pytest.mark.parametrize("has_hook", [False, True])
+def test_jobs_run_while_the_dead_letter_log_is_unavailable(queue, monkeypatch, has_hook):
+    deaths, is_down, real = [], True, Session.call_linked
+
+    async def call_linked(session, request, *arguments, **options):
+        if is_down and b".tasks.dead" in request.payload:
+            raise sidelog.Unavailable(sidelog.Code.CONNECTION_LOST, "the log has no leader", True)
+        return await real(session, request, *arguments, **options)
+
+    job = queue.task(give_up).enqueue("a")
+    monkeypatch.setattr(Session, "call_linked", call_linked)
+    with working(with_hook(queue, deaths) if has_hook else queue):
+        assert queue.wait(job.id, 4).state == "dead"
+        is_down = False
+        wait_until(lambda: deaths == (["a"] if has_hook else []))
 
 
 def test_the_last_debounced_call_of_each_tenant_runs(queue, client):
