@@ -4,8 +4,11 @@ import asyncio
 import re
 import subprocess
 import sys
+from collections import OrderedDict
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
+from http import HTTPStatus
+from types import MappingProxyType
 
 import jobs
 import pytest
@@ -16,6 +19,7 @@ from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist, TaskRes
 from django.tasks.signals import task_enqueued
 from django.test import override_settings
 from django.utils import timezone
+from django.utils.json import normalize_json
 from shop.models import items
 from sidelog.django import tenant
 
@@ -127,6 +131,27 @@ def test_a_value_that_cannot_be_stored_is_reported_without_a_retry(manage):
     assert (invalid.status, invalid.attempts, large.status, large.attempts) == ("FAILED", 1, "SUCCESSFUL", 1)
     with pytest.raises(ValueError, match="too large"):
         print(large.return_value)
+
+
+def test_a_task_can_put_other_values_than_json_into_its_arguments(configure, manage):
+    configure(max_attempts=1)
+    good, bad = (jobs.parse_price.enqueue({"price": "1.5"}, fails) for fails in (False, True))
+    worker = manage("sidelog_worker")
+    assert (finished(good).status, good.args) == ("SUCCESSFUL", [{"price": "1.5"}, False])
+    assert good.return_value == "3.0"
+    assert [error.exception_class for error in finished(bad).errors] == [jobs.Declined]
+    worker.expect(f"{bad.id} FAILED")
+
+
+def test_arguments_are_converted_as_django_converts_them():
+    value = {
+        b"key": (1, [b"two", range(2)], OrderedDict(a=(HTTPStatus.OK,))),
+        "view": MappingProxyType({"a": 1.5}),
+    }
+    result = jobs.echo.enqueue(value, flags=[None, True])
+    assert result.args == backend.get_result(result.id).args == normalize_json([value])
+    assert result.kwargs == {"flags": [None, True]}
+    assert type(result.args[0]["key"][2]["a"][0]) is int
 
 
 def test_unknown_ids_and_those_of_a_replaced_queue_do_not_exist():

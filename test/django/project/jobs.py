@@ -52,6 +52,14 @@ def echo(*args, **kwargs):
     return args, kwargs
 
 
+@task
+def parse_price(order, fails):
+    order["price"] = decimal.Decimal(order["price"])
+    if fails:
+        raise Declined
+    return str(order["price"] * 2)
+
+
 @task(takes_context=True)
 def flaky(context, failures):
     step("save", undeclared, "step")

@@ -17,14 +17,12 @@ from django.tasks import Task, TaskContext, TaskResultStatus
 from django.tasks.signals import task_finished, task_started
 from django.urls import get_script_prefix
 from django.utils import timezone
-from django.utils.json import normalize_json
 
 from .. import Dead, Error, Job, Snooze, TaskJob
 from .._tasks.format import LOST_HEADER, header_text
-from .._tasks.guards import with_original_keys
 from .._tasks.job import run_inline
 from ._backend import Backend
-from ._call import Call, as_stored
+from ._call import Call, as_stored, normalized
 from ._checkpoints import DeferredCheckpoints
 from ._context import running
 from ._database import managed_connections, refuse_open_transactions
@@ -120,7 +118,7 @@ class TaskAttempt:
             raise job._steps.failure
         refuse_open_transactions()
         try:
-            return as_stored(normalize_json(with_original_keys(value)))
+            return as_stored(normalized(value))
         except (TypeError, ValueError, RecursionError) as error:
             self._encoding_error = error
             # A retry would repeat the task's effects and then fail in the same way.

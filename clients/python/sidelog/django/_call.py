@@ -18,6 +18,7 @@ from .._tasks.format import decode_json, header_text
 from .._tasks.guards import describe_losses, with_original_keys
 
 HOLD = timedelta(hours=1)  # how long a job waits for the end of its transaction
+_SCALAR_TYPES = frozenset({str, int, float, bool, type(None)})
 
 
 class ResultTimes(NamedTuple):
@@ -100,9 +101,24 @@ def as_stored(value: Any) -> Any:
     return json.loads(encode_json(value))
 
 
+def normalized(value: Any) -> Any:
+    """Equals Django's `normalize_json` for the value without its guards, but is faster for built-in types."""
+    kind = type(value)
+    if kind is dict:
+        return {
+            key if type(key) is str else normalize_json(key): (
+                part if type(part) in _SCALAR_TYPES else normalized(part)
+            )
+            for key, part in value.items()
+        }
+    if kind is list or kind is tuple:
+        return [part if type(part) in _SCALAR_TYPES else normalized(part) for part in value]
+    return value if kind in _SCALAR_TYPES else normalize_json(with_original_keys(value))
+
+
 def encode_arguments(args: Any, kwargs: Any) -> dict[str, Any]:
     """Returns the fields `args`, `kwargs` and `lost` of a call."""
-    arguments = normalize_json(with_original_keys({"args": args, "kwargs": kwargs}))
+    arguments = normalized({"args": args, "kwargs": kwargs})
     data = encode_json(arguments)
     lost = describe_losses(arguments, data)
     return {**json.loads(data), "lost": lost and lost.decode()}

@@ -30,6 +30,9 @@ class Result(TaskResult):  # type: ignore[misc, type-arg]  # the stub is generic
     job_id: str | None = None  # for a queue's calls and the command; None while the task is in the outbox
     return_value_error: str | None = None  # why the return value of a successful task is not available
 
+    def __post_init__(self) -> None:
+        """Skips Django's conversion of the arguments, which are already decoded JSON."""
+
     @property
     def return_value(self) -> Any:
         if self.return_value_error:
