@@ -288,7 +288,7 @@ test('a new type of control entry needs a new active version: an older follower 
     '14 from version 6', '15 from version 6', '16 from version 6', '17 from version 7', '18 from version 7', '20 from version 7',
     '21 from version 8', '22 from version 8', '24 from version 8', '25 from version 8', '30 from version 8',
     '31 from version 8', '32 from version 9', '33 from version 9', '36 from version 9', '37 from version 9',
-    '44 from version 10', '45 from version 10', '46 from version 10', '48 from version 10',
+    '44 from version 10', '45 from version 10', '46 from version 10', '48 from version 10', '49 from version 10',
   ]);
 });
 
