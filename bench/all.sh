@@ -18,9 +18,10 @@ run() {
 }
 
 run rivals --rounds 7 --redis "$redis" --nats "$nats"
-run interfaces --redis "$redis"
-run interfaces --redis "$redis" --volume --filter '^(ts|python|go) (append|enqueue|work) 1.5KB'
-run disks --rounds 7 --redis "$redis"
+run interfaces --redis "$redis" --seconds 0.5
+run interfaces --redis "$redis" --seconds 0.4 --volume \
+  --filter '^(ts (append|enqueue|work)|python append|go append) 1.5KB x(1|16)$'
+run disks --redis "$redis"
 run busy-logs --redis "$redis" --nats "$nats"
 run ordinary --seconds 5 --redis "$redis" --nats "$nats"
 run groups --rounds 7 --redis "$redis" --nats "$nats" --case one,three
@@ -42,7 +43,7 @@ NODE_OPTIONS=--max-semi-space-size=4 run sqs-in-flight
 run kafka --rounds 7
 run kafka-groups
 run kafka-search
-run kafka-forward
+run kafka-forward --rounds 3
 run kafka-recovery --rounds 1 --case kill-coordinator
 run bucket
 run memory
