@@ -59,12 +59,8 @@ async function waitFor(
 }
 
 async function ask(client: Client, values: OptionValues, log: string, beganMs: number): Promise<Progress> {
-  const request = { log, promotes: 0, waitedMs: Math.floor(performance.now() - beganMs) } as const;
   try {
-    const { lacks, ...response } = await invoke(Client.contextOf(client), MIRROR_ROLE, request);
-    if (lacks === undefined)
-      throw new CliError(`the leader of ${log} must be writable, and run release 0.11 or newer`);
-    return { ...response, lacks };
+    return await progressOf(client, log, beganMs);
   } catch (error) {
     if (!(error instanceof SidelogError) || error.code !== ErrorCode.LOG_NOT_FOUND) throw error;
     // A mirror creates its log at its first contact with the source.
@@ -74,11 +70,20 @@ async function ask(client: Client, values: OptionValues, log: string, beganMs: n
       'mirrors',
     ).catch(() => ({ mirrors: [] }));
     const mirror = mirrors.find((one) => one.log === log);
-    if (mirror === undefined) throw error;
+    // The mirror may have created a topic meanwhile, whose status names only its partitions.
+    if (mirror === undefined) return progressOf(client, log, beganMs);
     return {
       lacks: `${log} has not reached its source: ${mirror.lastError || 'it is connecting'}`,
       warnings: [],
       sourceOffset: undefined,
     };
   }
+}
+
+async function progressOf(client: Client, log: string, beganMs: number): Promise<Progress> {
+  const request = { log, promotes: 0, waitedMs: Math.floor(performance.now() - beganMs) } as const;
+  const { lacks, ...response } = await invoke(Client.contextOf(client), MIRROR_ROLE, request);
+  if (lacks === undefined)
+    throw new CliError(`the leader of ${log} must be writable, and run release 0.11 or newer`);
+  return { ...response, lacks };
 }

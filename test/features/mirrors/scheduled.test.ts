@@ -1,4 +1,7 @@
 // A standby copies its source's scheduled records, and `log wait` says when it has everything.
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import { pipeline } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TestCluster } from '../../support/cluster.ts';
@@ -140,6 +143,26 @@ test('the wait covers an added partition, and never succeeds without a new respo
   assert.is((await site.user.json('log promote events'))[0].scheduled, 1);
   assert.match(await site.user.refusal('log wait events'), 'is promoted');
   assert.match(await site.user.refusal('log wait event'), 'LOG_NOT_FOUND');
+});
+
+test('the wait continues if the mirror creates its topic between two requests', async () => {
+  const hub = await Site.start();
+  const site = await Site.start(mirrorFlags(hub.address, 'events'));
+  const [host, port] = site.address.split(':');
+  const proxy = createServer(async (socket) => {
+    await once(socket, 'readable');
+    const first = socket.read();
+    if (String(first).startsWith('GET /status')) {
+      await hub.user.lines('log create events --partitions 2');
+      await until(async () => (await site.user.run('log wait events')).code === 0, PATIENCE_MS);
+    }
+    socket.unshift(first);
+    pipeline(socket, connect(Number(port), host), socket, () => {});
+  });
+  await once(proxy.listen(0, host).unref(), 'listening');
+  const { code, stderr } = await site.user.run(`log wait events --to ${host}:${proxy.address().port}`);
+  proxy.close();
+  assert.is(code, 0, stderr);
 });
 
 test('the wait names a source that the mirror has never reached', async () => {
