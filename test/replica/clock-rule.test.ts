@@ -74,9 +74,10 @@ class Machine {
     this.look();
   }
 
-  restart(downMs: number): void {
+  restart(downMs: number, wrongMs = this.wrongMs): void {
     const kept = JSON.parse(JSON.stringify(this.clock.store())) as StoredTime;
     this.trueMs += downMs;
+    this.wrongMs = wrongMs;
     this.monotonic = 50;
     this.clock = this.#boot(kept);
   }
@@ -188,6 +189,35 @@ test('a stamp does not age by a second downtime that came before it', () => {
   const stamp = machine.clock.stampMs();
   machine.run(HOUR);
   near(machine.clock.ageMs(stamp), HOUR, CLOCK_SUSPECT_MS + MINUTE);
+});
+
+test('after a step back, downtimes that count one by one do not age what was written after them', () => {
+  const machine = new Machine(20 * DAY);
+  machine.wrongMs = 0;
+  machine.run(30 * MINUTE);
+  for (let i = 0; i < 4; i++) {
+    machine.restart(4 * DAY);
+    machine.run(2 * MINUTE);
+  }
+  const stampMs = machine.clock.stampMs();
+  machine.note();
+  machine.run(20 * MINUTE);
+  const agesMs = [machine.clock.ageMs(stampMs), machine.passed - machine.notes[0]!.passed];
+  assert.ok(Math.max(...agesMs) <= 21 * MINUTE, `${agesMs} ms`);
+});
+
+test('a downtime that counts together with a small step does not use up the memory of a step back', () => {
+  const machine = new Machine();
+  machine.wrongMs = -20 * DAY;
+  machine.run(30 * MINUTE);
+  machine.note();
+  machine.restart(4 * DAY);
+  machine.wrongMs += 5000;
+  machine.run(30 * MINUTE);
+  machine.restart(1000, 0);
+  machine.run(30 * MINUTE);
+  const ageMs = machine.passed - machine.notes[0]!.passed;
+  assert.ok(ageMs <= 4 * DAY + 61 * MINUTE, `${ageMs} ms`);
 });
 
 test('a hold on dead letters outlasts a jump, and ends after its real time', () => {

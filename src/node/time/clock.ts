@@ -245,7 +245,7 @@ export class TrustedClock {
   /** What `passedMs` would be if the wall clock were right. Marks get this time, so that they never seem too old. */
   passedMsMax(): number {
     if (!this.#fresh) this.#read();
-    return this.#passedMs + this.#passingMs(Math.max(0, this.#aheadMs, this.#doubt.mostMs));
+    return this.#passedMs + this.#passingMsMax(Math.max(this.#aheadMs, this.#doubt.mostMs));
   }
 
   /**
@@ -434,7 +434,7 @@ export class TrustedClock {
       this.#doubt.moved(stepMs);
       this.#aheadMs -= stepMs;
       // The stamps may also have been made after a later downtime, which is still in doubt.
-      const passedMs = Math.ceil(this.#passedMs + this.#passingMs(Math.max(0, this.#aheadMs)));
+      const passedMs = Math.ceil(this.#passedMs + this.#passingMsMax(this.#aheadMs));
       this.#lateStamps = { fromMs: Math.floor(toMs - 2 * CLOCK_SUSPECT_MS), toMs: Math.ceil(toMs), passedMs };
       this.#startupGapMs = Math.max(0, this.#startupGapMs - Math.max(0, stepMs));
     }
@@ -467,7 +467,7 @@ export class TrustedClock {
     this.#passedMs += passingMs;
     this.#pendingSteps.moved(stepMs);
     this.#dateSteps.add(this.#nowMs, stepMs - passingMs);
-    if (passingMs < stepMs || stepMs < 0) this.#putBackMs = Math.max(0, this.#putBackMs - stepMs);
+    this.#putBackMs = Math.max(0, this.#putBackMs - (stepMs - passingMs));
     if (passingMs > 0 && this.#hiddenStepBack !== undefined) this.#undoHiddenStepBack(this.#hiddenStepBack, passingMs);
   }
 
@@ -485,6 +485,11 @@ export class TrustedClock {
     const stepMs = movedMs - this.#pendingSteps.lengthMs;
     if (stepMs > CLOCK_JUMP_MS && stepMs * 2 < this.#putBackMs) return stepMs;
     return Math.max(0, stepMs - this.#putBackMs);
+  }
+
+  /** The most that a lead can add to the passed time. It may count in parts that are too small to undo a step back. */
+  #passingMsMax(aheadMs: number): number {
+    return this.#servers === null ? Math.max(0, aheadMs - this.#pendingSteps.lengthMs) : 0;
   }
 }
 
