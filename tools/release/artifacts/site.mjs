@@ -7,7 +7,7 @@ import { run } from '../commands.mjs';
 
 const REQUIRED_FILES = [
   'index.html',
-  'docs/reference.html',
+  'docs/reference/index.html',
   'docs/reference/generated/settings.html',
   'assets/search-index.js',
 ];
