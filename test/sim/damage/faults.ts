@@ -67,8 +67,10 @@ export class Fault {
     const { media } = disk;
     if (this.kind === 'unreadable' && media.file(this.path) !== null) disk.makeReadable(this.path);
     if (this.#removed === null || media.find(this.path) !== null) return;
+    // A node removes the folder when it replaces the replica with a copy from another node.
+    const folder = media.find(parentPath(this.path)) as SimFolderNode | null;
+    if (folder === null) return;
     makeNamesDurable(this.#removed);
-    const folder = media.find(parentPath(this.path)) as SimFolderNode;
     media.change([{ folder, name: baseName(this.path), node: this.#removed }]);
     media.syncFolder(folder);
   }

@@ -1,7 +1,10 @@
 // A few runs of the damage simulation. `npm run sim -- --damage` runs more.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { replaceFile } from '../../../src/index/disk.ts';
+import { SimDisk } from '../../support/sim-disk.ts';
 import { Counters } from '../counters.ts';
+import { Fault } from './faults.ts';
 import { type DamageWishes, DamageWorld } from './world.ts';
 
 const test = suite('sim/damage');
@@ -30,6 +33,19 @@ test('three replicas that are damaged at once repair each other', async () => {
 
 test('three replicas that lack different segments repair each other', async () => {
   await run(1, { nodeCount: 3, targets: ['older segment'] });
+});
+
+test('an absent file returns only if its folder still exists', async () => {
+  for (const keepsFolder of [true, false]) {
+    const disk = new SimDisk();
+    await disk.makeDirectory('generation');
+    await replaceFile(disk, 'generation/segment', Buffer.from('entries'));
+    const fault = new Fault('absent', 'older segment', 'generation/segment', 0);
+    fault.apply(disk);
+    if (!keepsFolder) await disk.removeTree('generation');
+    fault.undo(disk);
+    assert.is(await disk.exists(fault.path), keepsFolder);
+  }
 });
 
 test.run();
