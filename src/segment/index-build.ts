@@ -101,7 +101,8 @@ export async function extendIndex(index: OffsetIndex, start: LogEnd, options: Bu
  */
 export async function buildAroundGaps(options: BuildOptions): Promise<OffsetIndex | null> {
   const { disk, segment } = options;
-  const guide = { places: new StoredPlaces(disk, segment), path: segment.path + TEMPORARY_SUFFIX };
+  // A repair may recreate the segment under `<segment>.tmp` at the same time.
+  const guide = { places: new StoredPlaces(disk, segment), path: `${segment.path}.index.seg${TEMPORARY_SUFFIX}` };
   try {
     const index = await buildIndex({ ...options, guide, blocks: null });
     if (guide.places.wasUsed) return index;

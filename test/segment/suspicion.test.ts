@@ -82,6 +82,45 @@ test('an index build does not touch the copy of a deleted segment', async () => 
   }
 });
 
+test('an index build does not touch the file that a repair recreates', async () => {
+  for (let turns = 0; turns < 150; turns += 3) {
+    const { disk, log, model, paths } = await twoSegments();
+    const [segment] = log.parts.list.segments;
+    const { file, end: final } = segment;
+    segment.pin();
+    disk.vanish(paths[0]);
+    await log.missingSegments.noteDeleted();
+    const entries = { prefix: Buffer.concat(model.entries.slice(0, 5)), suffix: Buffer.alloc(0) };
+    const repairing = log.missingSegments.write(log.damage[0], entries);
+    for (let turn = 0; turn < turns; turn++) await null;
+    const ports = { visit: null, header: null, lost: null, damaged() {}, async yieldTurn() {} };
+    const [isRepaired] = await Promise.all([
+      repairing,
+      buildAroundGaps({ disk, segment, file, final, ...ports }),
+    ]);
+    assert.ok(isRepaired);
+    segment.unpin();
+    await log.close();
+    await expectHolds(await openLog(disk), model);
+  }
+});
+
+test('the next opening removes the temporary file of an index build', async () => {
+  const { disk, log } = await twoSegments();
+  const [segment] = log.parts.list.segments;
+  const ports = { visit: null, header: null, lost: null, damaged() {}, async yieldTurn() {} };
+  const clearFault = disk.fail(({ call, path }) =>
+    call === 'unlink' && disk.media.find(path) !== null ? 'EIO' : null,
+  );
+  await buildAroundGaps({ disk, segment, file: segment.file, final: segment.end, ...ports });
+  clearFault();
+  await log.close();
+  const temporaryNames = async () => (await disk.list('log')).filter((name) => name.endsWith('.tmp'));
+  assert.is((await temporaryNames()).length, 1);
+  await openLog(disk);
+  assert.equal(await temporaryNames(), []);
+});
+
 test('a trim or a truncation during a scrub is not damage, and is not undone', async () => {
   for (let delay = 0; delay < 150; delay += 3) {
     for (const removed of [0, 1]) {

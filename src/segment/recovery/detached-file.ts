@@ -26,7 +26,7 @@ export async function reattachFile(
   source: DiskFile,
 ): Promise<void> {
   assert(segment.pinned, 'a trim waits until the copy has its name');
-  // An index build may use `<segment>.tmp` at the same time. The next opening removes a file with either name.
+  // A repair may use `<segment>.tmp` at the same time. The next opening removes every `*.seg.tmp`.
   const temporary = `${segment.path}.copy.seg${TEMPORARY_SUFFIX}`;
   try {
     await withOpen(recreateFile(disk, temporary), async (target) => {
