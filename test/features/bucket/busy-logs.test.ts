@@ -124,6 +124,28 @@ test('trims that overtake several uploads in a row are not reported as a disk er
   assert.equal(await story.finish(valuesOf(await story.start(), 'busy')), ['d']);
 });
 
+test('uploads that trims have overtaken do not use up the retries for a deleted log', async () => {
+  const { story, host, life, isUploadRead } = await busyOwner();
+  const events: string[] = [];
+  host.onLogged = (_level, event) => void events.push(event);
+  life.node.context.offsite.neededFromIndex = () => Infinity;
+  const open = host.disk.open.bind(host.disk);
+  const stalled: (() => void)[] = [];
+  host.disk.open = async (path, mode) => {
+    if (isUploadRead(path, mode)) await new Promise<void>((resume) => stalled.push(resume));
+    return open(path, mode);
+  };
+  for (let round = 0; round < 14; round++) {
+    for (const resume of stalled.splice(0)) resume();
+    for (const value of ['b', 'c', 'd']) await replaceRecord(story, life, value);
+  }
+  await story.finish(life.logs.delete({ log: 'busy' }));
+  host.disk.open = open;
+  for (const resume of stalled) resume();
+  await story.stage.pass(60);
+  assert.not.ok(events.includes('deleted log is not kept in the bucket'));
+});
+
 test('a log that stays unreadable is reported', async () => {
   const { story, host, life, errors, isUploadRead } = await busyOwner();
   const open = host.disk.open.bind(host.disk);
@@ -133,6 +155,32 @@ test('a log that stays unreadable is reported', async () => {
   await story.stage.pass(10);
   assert.equal(errors, ['logs cannot be shipped']);
 });
+
+for (const [unreadable, code] of [
+  ['busy', 'EIO'],
+  ['idle', 'EIO'],
+  ['idle', 'ENOENT'],
+] as const) {
+  test(`${code} in the ${unreadable} log is reported although a trim accompanies every upload`, async () => {
+    const { story, host, life, errors } = await busyOwner();
+    if (unreadable === 'idle') await story.finish(life.logs.create('idle', DEFAULT_SETTINGS));
+    const { uid } = await story.finish(append(life, unreadable, 'value'));
+    life.node.context.offsite.neededFromIndex = () => Infinity;
+    const open = host.disk.open.bind(host.disk);
+    const stalled: (() => void)[] = [];
+    host.disk.open = async (path, mode) => {
+      if (!path.includes(uid) || !path.endsWith('.seg') || mode !== 'read') return open(path, mode);
+      await new Promise<void>((resume) => stalled.push(resume));
+      throw new DiskError(code, 'open', path);
+    };
+    await story.finish(append(life, unreadable, 'value'));
+    for (let round = 0; round < 8; round++) {
+      for (const value of ['b', 'c', 'd']) await replaceRecord(story, life, value);
+      for (const resume of stalled.splice(0)) resume();
+    }
+    assert.ok(errors.includes('logs cannot be shipped'));
+  });
+}
 
 test('a reader continues after the segment that it has finished is trimmed', async () => {
   const story = new Story(SEED);

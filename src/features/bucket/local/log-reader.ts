@@ -16,7 +16,7 @@ import { RestoreError } from '../../../node/logs/restore.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
 import { SNAPSHOT_BYTES_MAX, snapshotIndex, snapshotName } from '../../../replica/snapshot-store.ts';
 import { DamageError } from '../../../segment/damage.ts';
-import { decodeHead, SEGMENT_HEAD_SIZE, segmentName } from '../../../segment/head.ts';
+import { decodeHead, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName } from '../../../segment/head.ts';
 import { listSegments } from '../../../segment/recovery/heads-read.ts';
 import * as batch from '../../../wire/batch.ts';
 import { readU32 } from '../../../wire/bytes.ts';
@@ -36,13 +36,19 @@ import { type ReadCursor, skipAcceptedGap } from './accepted-gap.ts';
 const SEEK_SIZE = 1024 * 1024;
 const DIGEST_SIZE = 32;
 
+/** What a read did not find: the file with the entry of this index, or a snapshot. */
+type Missing = number | 'snapshot';
+
 /** A LocalReadError that names its log. */
 export class LogReadError extends LocalReadError {
   readonly uid: string;
+  /** Null if the read failed for another reason, such as an I/O error or a wrong checksum. */
+  readonly missing: Missing | null;
 
-  constructor(uid: string, message: string, options?: ErrorOptions) {
+  constructor(uid: string, message: string, options?: ErrorOptions & { missing?: Missing | null }) {
     super(message, options);
     this.uid = uid;
+    this.missing = options?.missing ?? null;
   }
 }
 
@@ -99,7 +105,10 @@ export class LogReader {
       const segments = listSegments(await this.#list());
       if (index === 0 && segments.length === 0) return LOG_BEGINNING;
       const segment = segments.findLast((first) => first <= index + 1);
-      if (segment === undefined) throw new LocalReadError(`${this.#folder} has no entry ${index + 1}`);
+      if (segment === undefined)
+        throw new LogReadError(this.#uid, `${this.#folder} has no entry ${index + 1}`, {
+          missing: index + 1,
+        });
       this.#place = { point: await this.#before(segment), segment, position: SEGMENT_HEAD_SIZE };
       while (this.#place.point.index < index) {
         const from = this.#place.point;
@@ -223,12 +232,20 @@ export class LogReader {
         return this.#guarded(work);
       }
       this.#place = null;
-      if (error instanceof LocalReadError)
-        throw new LogReadError(this.#uid, error.message, { cause: error.cause });
+      if (error instanceof LogReadError) throw error;
+      if (error instanceof LocalReadError) throw new LogReadError(this.#uid, error.message);
       if (!(error instanceof DiskError || error instanceof RestoreError)) throw error;
-      throw new LogReadError(this.#uid, error.message, { cause: error });
+      throw new LogReadError(this.#uid, error.message, { cause: error, missing: missingOf(error) });
     }
   }
+}
+
+function missingOf(error: Error): Missing | null {
+  if (!(error instanceof DiskError) || error.code !== 'ENOENT') return null;
+  const name = baseName(error.path);
+  if (snapshotIndex(name) > 0) return 'snapshot';
+  const firstIndex = segmentFirstIndex(name);
+  return firstIndex > 0 ? firstIndex : null;
 }
 
 /** A damaged snapshot must not replace a good one in the bucket. */
@@ -260,5 +277,5 @@ export async function holdsPoint(reader: LogReader, point: LogPoint): Promise<bo
  * alone.
  */
 export function lacksSnapshot({ uid, name }: LogDescriptor): LogReadError {
-  return new LogReadError(uid, `log ${name} has no snapshot that fits its entries`);
+  return new LogReadError(uid, `log ${name} has no snapshot that fits its entries`, { missing: 'snapshot' });
 }

@@ -48,6 +48,14 @@ export function startsOver(ledger: Ledger, { descriptor, firstIndex }: CapturedL
   return stored === undefined || stored.end.index + 1 < firstIndex;
 }
 
+/** Whether `error` means that a read of the cut missed a file that its own log has trimmed since the capture. */
+export function isExplainedByTrim(cut: ConsistentCut, error: unknown): boolean {
+  if (!(error instanceof LogReadError) || error.missing === null) return false;
+  const captured = cut.logs.find(({ descriptor }) => descriptor.uid === error.uid);
+  if (captured === undefined || captured.log.firstIndex <= captured.firstIndex) return false;
+  return error.missing === 'snapshot' || error.missing < captured.log.firstIndex;
+}
+
 /**
  * Uploads a cut. Returns true if it wrote a pack. Rejects with LocalReadError or any error from the writer.
  */

@@ -12,7 +12,7 @@ import type { NoteFile } from '../local/note.ts';
 import type { BucketOptions, BucketPorts } from '../ports.ts';
 import type { Traffic } from '../requests.ts';
 import type { BucketCompactor } from '../compaction/compactor.ts';
-import { startsOver, shipCut } from './consistent-cut.ts';
+import { isExplainedByTrim, startsOver, shipCut } from './consistent-cut.ts';
 import type { PackWriter } from './pack-writer.ts';
 import type { Hold, ConsistentCut, Tracker } from './tracker.ts';
 
@@ -23,8 +23,8 @@ import type { Hold, ConsistentCut, Tracker } from './tracker.ts';
 const PACKS_IN_A_ROW_MAX = 50;
 const GAP_MS_MAX = 2_000;
 /**
- * The number of read failures since the last upload that indicates damage. Those during which a log of the cut was
- * trimmed do not count, because no file is held while the bucket's requests fail.
+ * The number of read failures since the last upload that indicates damage. A read of a file that was trimmed does
+ * not count, because no file is held while the bucket's requests fail.
  */
 const READ_FAILURES_BEFORE_WARNING = 4;
 /** The retries take a few seconds, because an undelete also makes a deleted log unreadable for a moment. */
@@ -59,7 +59,8 @@ export class Shipper {
   #readFailures = 0;
   /** The read failures that no trim explains. */
   #suspectFailures = 0;
-  #wasCutTrimmed = false;
+  #trashFailures = 0;
+  #wasReadTrimmed = false;
   #isHurried = false;
   /** The next round must end with a pack above this number, even an empty one. */
   #forcedAfterPack = -1;
@@ -140,7 +141,7 @@ export class Shipper {
       if (hasWritten) this.#pace(startedMs);
       else if (cut.waiters !== null) await writer.probe();
     } catch (error) {
-      this.#wasCutTrimmed = cut.logs.some(({ log, firstIndex }) => log.firstIndex > firstIndex);
+      this.#wasReadTrimmed = isExplainedByTrim(cut, error);
       base?.giveUp();
       tracker.giveBack(cut);
       throw error;
@@ -154,7 +155,7 @@ export class Shipper {
         'the bucket has every entry of a reported cut',
       );
     }
-    this.#readFailures = this.#suspectFailures = 0;
+    this.#readFailures = this.#suspectFailures = this.#trashFailures = 0;
     this.readError = null;
     base?.write();
     tracker.shipped(cut);
@@ -227,8 +228,8 @@ export class Shipper {
     const { tracker } = this.#parts;
     this.#readFailures++;
     if (tracker.isAboutTrash(error)) {
-      if (this.#readFailures >= TRASH_READ_FAILURES_MAX) return tracker.dropFromTrash(error);
-    } else if (!this.#wasCutTrimmed && ++this.#suspectFailures === READ_FAILURES_BEFORE_WARNING) {
+      if (++this.#trashFailures >= TRASH_READ_FAILURES_MAX) return tracker.dropFromTrash(error);
+    } else if (!this.#wasReadTrimmed && ++this.#suspectFailures === READ_FAILURES_BEFORE_WARNING) {
       this.readError = error.message;
       this.#parts.ports.logEvent('error', 'logs cannot be shipped', {
         reason: error.message,
