@@ -5,6 +5,7 @@ import { COMPACTION_LAG, lagOf, NOT_PREPARED } from '../../replica/modules/kafka
 import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { putSoftPosition } from '../../replica/soft-positions/changes.ts';
+import { ColdError } from '../../segment/lookup.ts';
 import { handler, type RequestFor } from '../../serve/request.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { lacksVersion } from '../../serve/version.ts';
@@ -108,8 +109,9 @@ async function commit(
   )
     throw new ProtocolError(ErrorCode.FENCED, { message: 'another member of the group reads this log' });
   // With a position beyond the end, later records would count as read, and drop-read would delete them.
-  // A follower may have served records that this replica has not applied yet.
-  if (replica.overlay.stream.rules.dropRead && fields.offset > replica.overlay.nextOffset) {
+  if (replica.overlay.stream.rules.dropRead && offset > servableEnd(replica)) {
+    // Clients do not retry this error, so a leader that may have been replaced must not return it.
+    await replica.modules.confirmed(deadlineMs);
     const message = `${replica.name} deletes the records that were read, so a commit must not be beyond its end`;
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
@@ -129,6 +131,18 @@ async function commit(
   }
   const details = added && { ...added, ...checkExpiredTombstones(replica, group, offset) };
   replica.writes.putPosition(client.session, id, group, offset, NONE, deadlineMs, details);
+}
+
+/** Returns the offset after the last record that a client can have read from any replica. */
+function servableEnd({ group, state, log, overlay }: LogReplica): number {
+  if (group.servableIndex <= state.appliedIndex) return state.nextOffset;
+  try {
+    return log.offsetAtIndex(group.servableIndex + 1);
+  } catch (error) {
+    if (!(error instanceof ColdError)) throw error;
+    // The entry is in a closed segment. An upper bound never refuses a correct commit.
+    return overlay.nextOffset;
+  }
 }
 
 async function listGroups(

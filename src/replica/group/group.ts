@@ -193,6 +193,14 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     return this.core.reportedIndex;
   }
 
+  /**
+   * For a leader: the last entry that any replica can have served. Followers may apply an entry before the leader has
+   * synced it, and a new leader does not know how much of its log is committed.
+   */
+  get servableIndex(): Index {
+    return this.core.termCommitted ? this.core.commitIndex : this.#log.lastIndex;
+  }
+
   get lastIndex(): Index {
     return this.#log.lastIndex;
   }

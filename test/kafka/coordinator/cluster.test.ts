@@ -8,6 +8,7 @@ import { KafkaCode } from '../../../src/kafka-wire/errors.ts';
 import { HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
+import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { COMPACTION } from '../../../src/replica/modules/compaction/compaction.ts';
 import { Reader } from '../../../src/wire/bytes.ts';
 import { ErrorCode, hasCode } from '../../../src/wire/errors.ts';
@@ -20,6 +21,8 @@ import {
 } from '../../sim/kafka/group-requests.ts';
 import { KafkaStory } from '../../sim/kafka/story.ts';
 import type { SimNode } from '../../sim/node/sim-node.ts';
+import { replicaOn } from '../../sim/story.ts';
+import { produceRequest } from '../support/client.ts';
 
 const test = suite('kafka/coordinator/cluster');
 const { UNKNOWN_MEMBER_ID, COORDINATOR_LOAD_IN_PROGRESS: BUSY } = KafkaCode;
@@ -123,6 +126,44 @@ test('the log is compacted and hidden, and its members count against the memory 
   const usage = (): number => story.leaderOf(KAFKA_GROUPS_LOG)!.node!.context.memoryBudget.usage().kafka;
   assert.ok(usage() > 1_000);
   await story.until(() => usage() === 0);
+});
+
+test('a drop-read log accepts a commit only as far as some replica can have served it', async () => {
+  const [member, log] = await startMember();
+  await story.use(member.node, (logs) => logs.alter({ log }, { dropRead: true }));
+  assert.is(await member.commit(0), 0);
+  const leader = story.leadingReplica(log);
+  const appendWithSlowDisks = async (nodes: readonly SimNode[]): Promise<void> => {
+    for (const { pace } of nodes) pace.slowness = 200;
+    await story.dial(story.leaderOf(log)!).call(PRODUCE, produceRequest(log, ['value']));
+    for (const { pace } of nodes) pace.slowness = 1;
+  };
+
+  let appending = appendWithSlowDisks([story.leaderOf(log)!]);
+  await story.until(() => replicaOn(member.node, log)!.committedEnd === 1);
+  assert.is(leader.committedEnd, 0, 'a follower serves the record before the leader does');
+  assert.is(await member.commit(1), 0);
+  await story.finish(appending);
+  await story.until(() => leader.logStart === 1);
+
+  appending = appendWithSlowDisks(story.followersOf(log));
+  await story.until(() => leader.overlay.nextOffset === 2);
+  assert.is(await member.commit(2), KafkaCode.INVALID_REQUEST);
+  await story.finish(appending);
+  assert.equal([leader.committedEnd, await member.position()], [2, 1]);
+});
+
+test('a leader that is cut off gives no final refusal for a commit beyond its end', async () => {
+  const log = await story.newLog();
+  const former = story.leaderOf(log)!;
+  await story.use(former, (logs) => logs.alter({ log }, { dropRead: true }));
+  story.cutOff(former);
+  const refusal = await story
+    .use(former, (logs) => logs.invoke(KAFKA_COMMIT, { ...NO_CLAIM, log, group: log, offset: 1 }))
+    .catch((error) => error);
+  story.network.heal();
+  assert.is(refusal.retriable, true, refusal.message);
+  await story.until(() => story.cluster.unfinished() === '');
 });
 
 test('a member notices neither a crash of the coordinator nor an election in its partition', async () => {

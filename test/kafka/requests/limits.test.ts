@@ -102,10 +102,11 @@ test('a commit beyond the end is refused if the log deletes the records that wer
   assert.is(await commit(2), KafkaCode.NONE);
   assert.is(await commit(3), KafkaCode.INVALID_REQUEST);
   assert.is(await node.run(node.logs.position({ log: 'default' }, 'billing')), 2);
-  // A follower can serve a record before the leader has applied it.
+  // No client can have read a record that is not committed yet.
   const appending = node.connect().client.produce('default', ['c']);
-  assert.is(await commit(3), KafkaCode.NONE);
+  assert.is(await commit(3), KafkaCode.INVALID_REQUEST);
   await node.run(appending);
+  assert.is(await commit(3), KafkaCode.NONE);
 });
 
 test.run();
