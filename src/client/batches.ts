@@ -58,11 +58,8 @@ export class BatchSpan {
     const buffer = this.#buffer, at = this.#at;
     const end = at + batchSize(buffer, at);
     const body = at + BATCH_HEADER_SIZE;
-    const fault = checkBody(buffer, at, end);
-    if (fault !== BatchFault.OK) throw this.#bad(faultName(fault));
-    const count = batchCount(buffer, at);
-    const hasUnknownBits = (attributes(buffer, at) & ~ATTRIBUTE_COMPRESSION_MASK) !== 0;
-    if (hasUnknownBits || count > BATCH_RECORDS_MAX) throw this.#bad('attributes or count');
+    const fault = this.#faultOf(end);
+    if (fault !== null) throw this.#bad(fault);
     const compression = batchCompression(buffer, at);
     if (compression === Compression.NONE) return this.#parse(buffer, body, end, isTolerant);
     const unpacking = this.#unpack(compression, body, end, isTolerant);
@@ -73,9 +70,17 @@ export class BatchSpan {
   plainRecords(): LogRecord[] | null {
     const buffer = this.#buffer, at = this.#at;
     const end = at + batchSize(buffer, at);
-    const isPlain = attributes(buffer, at) === 0 && batchCount(buffer, at) <= BATCH_RECORDS_MAX;
-    if (!isPlain || checkBody(buffer, at, end) !== BatchFault.OK) return null;
+    if (batchCompression(buffer, at) !== Compression.NONE || this.#faultOf(end) !== null) return null;
     return parseRecords(buffer, at, buffer, at + BATCH_HEADER_SIZE, end, this.#wanted);
+  }
+
+  /** Checks the body's checksum, the attributes and the count. Returns what is wrong, or null. */
+  #faultOf(end: number): string | null {
+    const buffer = this.#buffer, at = this.#at;
+    const fault = checkBody(buffer, at, end);
+    if (fault !== BatchFault.OK) return faultName(fault);
+    const hasUnknownBits = (attributes(buffer, at) & ~ATTRIBUTE_COMPRESSION_MASK) !== 0;
+    return hasUnknownBits || batchCount(buffer, at) > BATCH_RECORDS_MAX ? 'attributes or count' : null;
   }
 
   #parse(body: Buffer, start: number, end: number, isTolerant: boolean): LogRecord[] {

@@ -8,7 +8,7 @@ import { errorText, failureText } from './error-text.ts';
 import { JobError } from './job-error.ts';
 import type { Lease } from './leases.ts';
 import { encodeResult } from './results.ts';
-import { TIMEOUT_GRACE_MS, waitAtMost, withTimeout } from './timeout.ts';
+import { graceMsOf, isFinalError, TIMEOUT_GRACE_MS, waitAtMost, withTimeout } from './timeout.ts';
 import type { JobHandler } from './types.ts';
 import { performance } from '../timers.ts';
 
@@ -54,8 +54,7 @@ async function resultOfWork(work: PromiseLike<unknown>, lease: Lease): Promise<A
   try {
     if (lease.timeoutAtMs === null) return done(await work, lease);
     const afterMs = Math.max(0, lease.timeoutAtMs - performance.now());
-    // The server ends an attempt within twice the group's timeout. Only the worker can do that for a job's own.
-    const graceMs = Math.min(TIMEOUT_GRACE_MS, lease.ownTimeoutMs ?? Infinity);
+    const graceMs = graceMsOf(lease.ownTimeoutMs);
     return done(await withTimeout(work, { afterMs, graceMs, expire: () => lease.timeOut() }), lease);
   } catch (error) {
     const result = resultOfFailure(error, lease);
@@ -66,7 +65,7 @@ async function resultOfWork(work: PromiseLike<unknown>, lease: Lease): Promise<A
 }
 
 function resultOfFailure(thrown: unknown, { loss, interruption, hasThrownInTime }: Lease): AttemptResult {
-  const isFinal = hasThrownInTime || (thrown instanceof JobError && thrown.action === 'dead');
+  const isFinal = hasThrownInTime || isFinalError(thrown);
   if (interruption !== null && loss?.code !== LocalCode.TIMED_OUT && !isFinal) return INTERRUPTED;
   // An error thrown after the timeout is only a result of the abort, so the timeout is reported instead.
   const isLate = loss?.code === LocalCode.TIMED_OUT && !isFinal;

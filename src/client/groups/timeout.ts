@@ -1,12 +1,26 @@
 // Enforces the group's timeout for one attempt. A handler cannot be killed, so it is signaled to stop and
 // abandoned if it does not. Otherwise a promise that never settles would occupy a handler slot forever.
 import { clearTimeout, setTimeout } from '../timers.ts';
+import { JobError } from './job-error.ts';
 import { whenAborted } from './shared-signal.ts';
 
 /**
  * The time from the timeout until a handler is abandoned. `sidelog work` needs up to 5 s to stop a command.
  */
 export const TIMEOUT_GRACE_MS = 10_000;
+
+/**
+ * Returns the grace period of an attempt. The server ends an attempt within twice the group's timeout. Only the worker
+ * can do that for a job's own timeout.
+ */
+export function graceMsOf(ownTimeoutMs: number | null): number {
+  return Math.min(TIMEOUT_GRACE_MS, ownTimeoutMs ?? Infinity);
+}
+
+/** Whether a handler's error decides the attempt even after its signal was aborted. */
+export function isFinalError(thrown: unknown): boolean {
+  return thrown instanceof JobError && thrown.action === 'dead';
+}
 
 export interface Timeout {
   readonly afterMs: number;

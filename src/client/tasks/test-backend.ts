@@ -9,7 +9,7 @@ import { JobError } from '../groups/job-error.ts';
 import { type LeaseControl, timeoutText } from '../groups/leases.ts';
 import { encodeResult } from '../groups/results.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
-import { sleep, TIMEOUT_GRACE_MS, waitAtMost, withTimeout } from '../groups/timeout.ts';
+import { graceMsOf, isFinalError, sleep, waitAtMost, withTimeout } from '../groups/timeout.ts';
 import type { WaitForJobOptions, WorkOptions } from '../groups/types.ts';
 import { performance } from '../timers.ts';
 import {
@@ -242,10 +242,7 @@ async function withTaskTimeout(
     return timeout.signal.reason;
   };
   const work = run(AbortSignal.any([canceled, timeout.signal]));
-  return withTimeout(work, { afterMs, graceMs: Math.min(afterMs, TIMEOUT_GRACE_MS), expire }).catch(
-    (error) => {
-      const isFinal = error instanceof JobError && error.action === 'dead';
-      throw timeout.signal.aborted && !isFinal ? timeout.signal.reason : error;
-    },
-  );
+  return withTimeout(work, { afterMs, graceMs: graceMsOf(afterMs), expire }).catch((error) => {
+    throw timeout.signal.aborted && !isFinalError(error) ? timeout.signal.reason : error;
+  });
 }
