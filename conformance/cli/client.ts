@@ -85,6 +85,7 @@ export async function clientCommand(argv: readonly string[]): Promise<number> {
   });
   const report = reportOf(cases, run, started);
   tap.end();
+  tap.comment(`seeds ${report.seeds}`);
   for (const { profile, why } of report.summary) tap.comment(`${profile.padEnd(12)} ${why || 'conformant'}`);
   tap.comment(`${report.seconds.toFixed(1)} s, exit ${report.exitCode}\n${report.verdict || 'no verdict'}`);
   for (const { format, file } of reports) writeFileSync(file, FORMATS[format](report));

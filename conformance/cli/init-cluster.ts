@@ -133,7 +133,10 @@ case $action in
   start)
     ip netns exec "n$NODE" ./target.sh serve "$NODE" >> "$STATE/$NODE.log" 2>&1 &
     echo $! > "$STATE/$NODE.pid"
-    ready "$HOST" "$PORT" || fail "node $NODE is not ready at $HOST:$PORT; see $STATE/$NODE.log"
+    if ! ready "$HOST" "$PORT" $!; then
+      has_ended $! && fail "node $NODE has exited; see $STATE/$NODE.log"
+      fail "node $NODE is not ready at $HOST:$PORT; see $STATE/$NODE.log"
+    fi
     echo "{\\"pid\\": $!}" ;;
   serve) serve ;;
   stop) end TERM ;;

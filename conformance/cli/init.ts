@@ -38,21 +38,40 @@ serve() {
 
 ${READY_FUNCTION}
 
-# Waits until the process is gone, for 20 s.
-gone() {
+fail() {
+  echo "target.sh: $*" >&2
+  exit 1
+}
+
+is_running() {
+  [ -f target.pid ] && kill -0 "$(cat target.pid)" 2>/dev/null
+}
+
+# end SIGNAL waits for up to 20 s until the server has exited. It succeeds if no server runs.
+end() {
+  is_running && kill "-$1" "$(cat target.pid)"
   n=0
-  while kill -0 "$1" 2>/dev/null && [ $n -lt 400 ]; do sleep 0.05; n=$((n + 1)); done
-  [ $n -lt 400 ]
+  while is_running; do
+    [ $n -lt 400 ] || fail "the server did not exit after SIG$1"
+    sleep 0.05
+    n=$((n + 1))
+  done
+  rm -f target.pid
 }
 
 case "$1" in
   start)
-    (serve) >target.log 2>&1 &
-    echo $! >target.pid
-    ready 127.0.0.1 "$PORT" || { echo "the server is not ready on port $PORT; see target.log" >&2; exit 1; }
+    if ! is_running; then
+      (serve) >>target.log 2>&1 &
+      echo $! >target.pid
+    fi
+    if ! ready 127.0.0.1 "$PORT" "$(cat target.pid)"; then
+      is_running || fail "the server has exited; see target.log"
+      fail "the server is not ready on port $PORT; see target.log"
+    fi
     echo "{\\"pid\\": $(cat target.pid), \\"port\\": $PORT}" ;;
-  stop) kill -TERM "$(cat target.pid)" && gone "$(cat target.pid)" ;;
-  kill) kill -KILL "$(cat target.pid)" && gone "$(cat target.pid)" ;;
+  stop) end TERM ;;
+  kill) end KILL ;;
   wipe) rm -rf "$DATA" ;;
   *) echo "usage: target.sh start|stop|kill|wipe" >&2; exit 2 ;;
 esac

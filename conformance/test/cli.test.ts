@@ -1,6 +1,6 @@
 // The built suite as a program: commands, exit codes 0 to 4, files that it writes. Takes a build.
-import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawn, spawnSync, type SpawnSyncReturns } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { suite } from 'uvu';
@@ -119,6 +119,29 @@ test('init writes a manifest that is right and hooks that work, and overwrites n
   const next = JSON.parse(hook('start').stdout) as { pid: number };
   assert.is(hook('kill').status, 0);
   assert.throws(() => process.kill(next.pid, 0), /ESRCH/);
+});
+
+/** Writes the template into a new folder, with `command` as its server, and returns a function that runs a hook. */
+async function hooksWith(folder: string, command: string): Promise<(name: string) => SpawnSyncReturns<string>> {
+  mkdirSync(file(folder));
+  assert.is((await suiteOf('init', `${folder}/target.json`)).code, 0);
+  const script = file(`${folder}/target.sh`);
+  writeFileSync(script, readFileSync(script, 'utf8').replace(/exec my-server .*/, command).replace('PORT=8400', `PORT=${await freePort()}`));
+  return (name) => spawnSync(script, [name], { encoding: 'utf8', timeout: 30_000 });
+}
+
+test('the hooks of init can be repeated, and keep the log of every start', async () => {
+  const hook = await hooksWith('repeated', `echo starting; exec "${process.execPath}" "${PROGRAM}" mock --port "$PORT"`);
+  const results = ['stop', 'start', 'start', 'stop', 'stop', 'start', 'kill', 'kill'].map((name) => hook(name));
+  for (const { status, stderr } of results) assert.equal([status, stderr], [0, '']);
+  assert.is(results[2]!.stdout, results[1]!.stdout, 'a second start reports the running server');
+  assert.is(readFileSync(file('repeated/target.log'), 'utf8').match(/^starting$/gm)?.length, 2);
+});
+
+test('the start hook of init fails as soon as the server has exited', async () => {
+  const { status, stderr } = (await hooksWith('exiting', 'exit 3'))('start');
+  assert.is(status, 1);
+  assert.match(stderr, /the server has exited; see target.log/);
 });
 
 test('vectors are written out, and a codec is checked over its lines', async () => {

@@ -75,6 +75,7 @@ test('a failure is told with its rule and what happened, and a SHOULD only warns
   const warned = await client('--case', 'work/extends', '--timeout-scale', '0.1', '--', ...answering(''));
   assert.is(warned.code, 0, warned.stdout);
   assert.match(warned.stdout, 'ok 1 - client/work/extends # warn');
+  assert.match(warned.stdout, /^# seeds 1 to 6$/m, 'a run that passes prints its seeds');
 });
 
 test('a seeded failure shows its seed and timeline, and a command that repeats it', async () => {
