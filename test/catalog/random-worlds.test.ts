@@ -10,12 +10,13 @@ import { holdersOf, isChanging } from '../../src/catalog/members.ts';
 import { copiesAsked, serversOf } from '../../src/catalog/placement.ts';
 import { ACTIVE_VERSION_MAX } from '../../src/catalog/types.ts';
 import { Prng } from '../support/prng.ts';
+import { seeds } from '../support/seeds.ts';
 import { statusNow } from './support/script.ts';
 import type { SomeNode } from './support/node.ts';
 import { KEEP_MS, LOGS_MAX, World } from './support/world.ts';
 
 const test = suite('catalog/random worlds');
-const SEEDS = process.env['SEED'] === undefined ? Array.from({ length: Number(process.env['SEEDS'] ?? 100) }, (_, i) => i + 1) : [Number(process.env['SEED'])];
+const SEEDS = seeds(100);
 const STEPS = Number(process.env['STEPS'] ?? 80);
 const NODES_MAX = 6;
 const totals = new Map<string, number>();

@@ -5,11 +5,12 @@
 // Replay one world with SEED=n. Every choice comes from the seed.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { seeds } from '../support/seeds.ts';
 import { runWorld } from './support/random-world.ts';
 import type { WorldReport } from './support/random-world.ts';
 
 const test = suite('raft/random cluster');
-const SEEDS = process.env['SEED'] === undefined ? range(1, Number(process.env['SEEDS'] ?? 100)) : [Number(process.env['SEED'])];
+const SEEDS = seeds(100);
 const STEPS = Number(process.env['STEPS'] ?? 5000);
 const GROWTH_STEPS = 300;
 

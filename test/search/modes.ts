@@ -9,6 +9,26 @@ const TRIAL_MINUTES = '0.3';
 /** These have their own model of the disk, or compare two runs, or promise deadlines that a stall would break. */
 const WITHOUT_STALLS: readonly WorldKind[] = ['journal', 'remedies', 'partial', 'saturation'];
 
+/** Tests against a model that repeat the same seeds (support/seeds.ts), and the number of seeds in one trial. */
+const MODEL_TESTS = Object.entries({
+  'catalog/random-worlds': 200,
+  'raft/random-cluster': 300,
+  'raft/driver/soak': 80,
+  'replica/state/random': 200,
+  'replica/salvage/groups': 80,
+  'replica/salvage/repeated': 50,
+});
+
+/** Simulated scenarios whose timing and faults depend on SEED. A trial runs each once. */
+const SCENARIO_TESTS = [
+  'sim/outage',
+  'sim/kafka-cuts',
+  'sim/compaction/bucket',
+  'sim/compaction/erasure/erasure',
+  'sim/pool/drain',
+  'node/backup/order',
+];
+
 export interface Command {
   /** The arguments of `node`. */
   readonly args: readonly string[];
@@ -39,15 +59,19 @@ function alone(name: string, command: (seed: string, prng: Prng) => Command): Mo
   return { name, weight: 1, runsAlone: true, command: (seed, prng) => command(`${seed}`, prng) };
 }
 
+function testFiles(paths: readonly string[], env: Record<string, string>): Command {
+  return { args: ['test/run.mjs', ...paths], env };
+}
+
 function sometimes(prng: Prng, chance: number, ...flags: string[]): string[] {
   return prng.chance(chance) ? flags : [];
 }
 
 /** Each seed also switches faults and clients on and off by itself (sim/options.ts). */
-function worldFlags(prng: Prng): string[] {
+function worldFlags(prng: Prng, sizes = ['1', '3', '3', '5']): string[] {
   const without = prng.shuffle([...FAULT_KINDS]).slice(0, prng.between(1, FAULT_KINDS.length - 2));
   return [
-    ...['--nodes', prng.pick(['1', '3', '3', '5'])],
+    ...['--nodes', prng.pick(sizes)],
     ...sometimes(prng, 0.5, '--stalls'),
     ...sometimes(prng, 0.3, '--links'),
     ...sometimes(prng, 0.3, '--without', without.join()),
@@ -61,10 +85,18 @@ function kindFlags(kind: WorldKind, prng: Prng): string[] {
 
 export const MODES: readonly Mode[] = [
   simulation('worlds', 5, worldFlags),
+  simulation('upgrade', 1, (prng) => ['--upgrade', ...worldFlags(prng, ['3', '3', '5'])]),
   simulation('focus', 2, (prng) => ['--focus', prng.pick(FOCUSES).name, ...sometimes(prng, 0.5, '--stalls')]),
   ...WORLD_KINDS.map((kind) => simulation(kind, kind === 'mix' ? 3 : 1, (prng) => kindFlags(kind, prng))),
-  alone('pool', (SEED) => ({ args: ['test/run.mjs', 'sim/pool/worlds'], env: { SEED, WORLDS: '400' } })),
-  alone('tasks', (SEED) => ({ args: ['test/run.mjs', 'sim/tasks/tasks'], env: { SEED, SEEDS: '1000' } })),
+  alone('pool', (SEED) => testFiles(['sim/pool/worlds'], { SEED, WORLDS: '400' })),
+  alone('tasks', (SEED) => testFiles(['sim/tasks/tasks'], { SEED, SEEDS: '1000' })),
+  alone('clocks', (SEED) => testFiles(['sim/clocks'], { SEED, RUNS: '10' })),
+  alone('push', (SEED) => testFiles(['sim/push.test'], { SEED, SEEDS: '12' })),
+  alone('scenarios', (SEED) => testFiles(SCENARIO_TESTS, { SEED })),
+  alone('models', (SEED, prng) => {
+    const [path, count] = prng.pick(MODEL_TESTS);
+    return testFiles([path], { SEED, SEEDS: `${count}` });
+  }),
   alone('fuzz', (seed) => ({ args: ['test/fuzz/run.mjs', '--minutes', TRIAL_MINUTES, '--seed', seed] })),
   alone('crash', (seed, prng) => ({
     args: ['test/crash/run.mjs', '--rounds', '10', '--seed', seed, ...sometimes(prng, 0.5, '--logs', '64')],

@@ -1,3 +1,4 @@
+import { readdirSync, readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parseArguments } from '../sim/arguments.ts';
@@ -64,6 +65,18 @@ test('the simulator accepts every command, and every kind of world is among them
   const parsed = simulations.map(({ args }) => parseArguments(args.slice(2), []));
   assert.equal(new Set(parsed.map(({ kind }) => kind)), new Set([undefined, ...WORLD_KINDS]));
   assert.equal(new Set(parsed.map(({ stalls, links }) => `${stalls} ${links}`)).size, 4);
+  assert.ok(parsed.some(({ upgrade, nodeCount }) => upgrade && nodeCount > 1));
+});
+
+test('a mode runs each test file of the simulator that takes its seed from SEED', async () => {
+  const { runs } = await simulate(HOUR_MS);
+  const words = runs.flatMap(({ args: [script, ...rest] }) => (script === 'test/run.mjs' ? rest : []));
+  const unreached = readdirSync('test/sim', { recursive: true, encoding: 'utf8' })
+    .map((name) => `test/sim/${name}`)
+    .filter((path) => path.endsWith('.test.ts') && !words.some((word) => path.includes(word)))
+    .filter((path) => /testSeed\(|env(\.|\[')SEED\b/.test(readFileSync(path, 'utf8')));
+  // The mode `damage` runs the same simulation.
+  assert.equal(unreached, ['test/sim/damage/world.test.ts']);
 });
 
 test('each failing seed of a simulation has its own command', async () => {

@@ -3,6 +3,7 @@
 // `SEED=n` replays one.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { seeds } from '../../support/seeds.ts';
 import { Prng } from '../../support/prng.ts';
 import { records } from '../../replica/support.ts';
 import type { TestClient } from '../../replica/support.ts';
@@ -11,9 +12,7 @@ import type { Member } from './cluster.ts';
 
 const test = suite('raft/driver/soak');
 
-const SEEDS = process.env['SEED'] === undefined
-  ? Array.from({ length: Number(process.env['SEEDS'] ?? 12) }, (_, i) => i + 1)
-  : [Number(process.env['SEED'])];
+const SEEDS = seeds(12);
 const STEPS = Number(process.env['STEPS'] ?? 150);
 let ackedInAll = 0;
 

@@ -69,7 +69,7 @@ async function randomHistory(prng) {
   return { world, groups, values, lastClaim };
 }
 
-for (const seed of seeds(Number(process.env.SEEDS ?? 20))) {
+for (const seed of seeds(20)) {
   test(`a job runs again only if its end is lost, and no intact job is lost (seed ${seed})`, async () => {
     const prng = new Prng(seed);
     const { world, groups, values, lastClaim } = await randomHistory(prng);

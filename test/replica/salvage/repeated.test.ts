@@ -66,7 +66,7 @@ async function drain(world, worker) {
   return values;
 }
 
-for (const seed of seeds(Number(process.env.SEEDS ?? 10))) {
+for (const seed of seeds(10)) {
   test(`repeated remedies lose no intact job, and revive none whose end is intact (seed ${seed})`, async () => {
     const prng = new Prng(seed);
     const group = prng.pick(['mail', QUEUE_GROUP]);

@@ -46,12 +46,7 @@ export class Random {
   }
 }
 
-/** Seeds to run: SEED=n runs that one only. */
-export function seeds(count: number): number[] {
-  const given = process.env['SEED'];
-  if (given !== undefined) return [Number(given)];
-  return Array.from({ length: count }, (_, i) => i + 1);
-}
+export { seeds } from '../../support/seeds.ts';
 
 export interface Fields {
   index?: number;
