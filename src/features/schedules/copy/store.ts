@@ -4,6 +4,7 @@
 // a jump it also has the entries from before, until it has all of the source's. A record in doubt thus runs twice.
 import { requireWritable, writeError } from '../../../replica/admission.ts';
 import { RoomFor } from '../../../replica/context.ts';
+import { acceptedRangesOf } from '../../../replica/modules/accepted-loss.ts';
 import { type KeyChange, KEYS, type KeyTable } from '../../../replica/modules/idempotency/keys.ts';
 import { ROW_SIZE } from '../../../replica/modules/idempotency/row-store.ts';
 import { MIRROR, NO_PROGRESS, type Progress, roleOf } from '../../../replica/modules/mirror.ts';
@@ -25,7 +26,8 @@ const CHANGES_SIZE = 1024;
 const NO_ROW = Buffer.alloc(0);
 
 /** Includes uncommitted entries. */
-export function describeCopy({ overlay, modules }: LogReplica): { role: MirrorRole; place: Place } {
+export function describeCopy(replica: LogReplica): { role: MirrorRole; place: Place } {
+  const { overlay, modules } = replica;
   const progress = modules.view(MIRROR).current;
   const { sourceUid, next, lastTime } = progress ?? NO_PROGRESS;
   const [lastKey, lastCanceledKey] = [
@@ -33,9 +35,19 @@ export function describeCopy({ overlay, modules }: LogReplica): { role: MirrorRo
     modules.view(CANCELED_KEYS).rows.newest,
   ];
   return {
-    role: progress === null && overlay.nextOffset === 0 ? MirrorRole.MIRROR : roleOf(overlay.modules),
+    role: progress === null && isBlank(replica) ? MirrorRole.MIRROR : roleOf(overlay.modules),
     place: { sourceUid, next, lastTime, lastKey, lastCanceledKey },
   };
+}
+
+/** Whether the log is new, or has lost all its entries. A copy that has lost its mark with them can then start over. */
+function isBlank({ overlay, state }: LogReplica): boolean {
+  const ranges = acceptedRangesOf(state.modules);
+  let lostEnd = ranges.length === 0 ? 0 : state.logStart;
+  for (const { firstOffset, endOffset } of ranges) {
+    if (firstOffset <= lostEnd) lostEnd = Math.max(lostEnd, endOffset);
+  }
+  return lostEnd >= overlay.nextOffset;
 }
 
 /** @throws ProtocolError, and then stores nothing */

@@ -25,6 +25,7 @@ import type { Recorder } from '../recorder.ts';
 import { append, countOf, create, outcomeOf, stateOf } from '../requests.ts';
 import type { Client, RemedySite } from '../site.ts';
 import type { Branch, Workload } from '../workload.ts';
+import { DeletedGroup } from './deleted-group.ts';
 
 const LOG = 'jobs';
 
@@ -43,6 +44,7 @@ export class JobWorkload implements Workload {
   readonly clusterModules = [HANDOFFS];
   readonly #values: string[] = [];
   readonly #groups: GroupHistory[] = [];
+  readonly #deleted = new DeletedGroup(`${LOG}-reports`);
 
   async build(recorder: Recorder): Promise<void> {
     const { client, prng } = recorder;
@@ -73,6 +75,7 @@ export class JobWorkload implements Workload {
       await recorder.shuffle(3, 5, [write, write, ...this.#groups.map((one) => () => work(recorder, one))]);
     }
     await recorder.shuffle(0, 6, [write]);
+    await this.#deleted.build(recorder);
   }
 
   async runDegraded(site: RemedySite): Promise<void> {
@@ -87,6 +90,7 @@ export class JobWorkload implements Workload {
 
   async resume(branch: Branch): Promise<void> {
     for (const group of this.#groups) await this.#resumeGroup(branch, group);
+    await this.#deleted.resume(branch);
   }
 
   async #resumeGroup({ site, client, loss, facts }: Branch, group: GroupHistory): Promise<void> {
