@@ -43,6 +43,8 @@ export class DeletedGroup {
 
   async resume({ site, client, loss, facts }: Branch): Promise<void> {
     const runs: string[] = [];
+    // `cluster recover` deletes a log that has no intact entry.
+    if (loss.log.name === this.#names.log) await create(client, this.#names.log);
     await this.#define(client).catch(ignore(ErrorCode.GROUP_EXISTS));
     await site.until('the recreated group finishes its backlog', async () => {
       runs.push(...(await this.#finish(client, 50)));
