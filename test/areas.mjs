@@ -951,13 +951,14 @@ export const AREAS = {
   },
   upgrades: {
     sources: ['test/releases/release.ts', 'test/releases/versions.ts', 'test/releases/builds.mjs'],
-    tests: ['test/releases/mixed-load/', 'test/releases/kafka-topics/'],
+    tests: ['test/releases/mixed-load/', 'test/releases/kafka-topics/', 'test/releases/version-10/'],
     slow: ['test/releases/rolling-latest'],
     long: [
       'test/releases/rolling-from-version-6',
       'test/releases/mixed-load',
       'test/releases/kafka-topics-node',
       'test/releases/kafka-topics-cluster',
+      'test/releases/version-10',
     ],
     needs: ['go', 'gocache', 'releases', 'pythontools', 'javac', 'mvn', 'kcat', 'kafka_long'],
   },
