@@ -116,7 +116,7 @@ export class ForwardPosition {
     return this.redrive;
   }
 
-  /** Creates the position unless it exists: at the start of the log, or where a promoted log keeps records for it. */
+  /** Creates the position unless it exists: at the start of the log, or where the former source's forward was. */
   create(): void {
     if (this.#find() === undefined) this.#createRow();
     releaseForward(this.#replica, this.#name);

@@ -1,4 +1,5 @@
 // Decides where a mirror continues in its source. It runs on every new connection, before the first record is read.
+import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import { NONE, U64_MAX } from '../../wire/limits.ts';
 import { MIRROR_ROLE, MirrorRole } from '../../wire/operations/mirrors.ts';
 import { Durability } from '../../wire/ops.ts';
@@ -15,7 +16,7 @@ import type { Mirror } from './task.ts';
 export const OPEN_LOAD = U64_MAX;
 
 export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Promise<void> {
-  const { name: log, context, overlay } = copy.replica;
+  const { name: log, context } = copy.replica;
   const settings = await source.describe();
   const sourceUid = settings.logUid.toString('hex');
   if (settings.partitions !== undefined) {
@@ -28,7 +29,7 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
   const contact = { source, sourceUid, logStart, committedEnd, role, canRollBack };
   const old = copy.progress;
   const isSame = await hasSameHistory(mirror, copy, contact);
-  const isReplaced = !isSame && overlay.nextOffset > 0;
+  const isReplaced = !isSame && hasCopiedRecords(copy);
   // The uid must not count as evidence once the source has trimmed the records that differ.
   if (!isSame && old.sourceUid === sourceUid) copy.store({ sourceUid: '' });
   if (isReplaced && !mirror.followsReplaced) {
@@ -48,6 +49,12 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
   if (settings.compact) await resumeTable(copy, contact, isSame);
   else await resumePlain(mirror, copy, contact, isSame);
   if (isReplaced) context.logEvent('warn', 'mirror follows a replaced log', { log });
+}
+
+/** Scheduled records count too, unless the log had them before its first contact. */
+function hasCopiedRecords({ replica, progress }: Copy): boolean {
+  const hadContact = progress.sourceUid !== '' || progress.next > 0;
+  return replica.overlay.nextOffset > 0 || (hadContact && replica.modules.view(SCHEDULE).series !== '');
 }
 
 async function resumeTable(copy: Copy, contact: Contact, isSame: boolean): Promise<void> {

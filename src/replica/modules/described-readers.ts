@@ -141,10 +141,10 @@ export class DescribedReaders implements ModuleState<Change> {
         this.apply({ type: DescribedChange.PUT, row: { ...row, outcome: Outcome.MISSING } });
   }
 
-  /** Moves the offsets of the pending rows into this range. */
+  /** Moves the offsets of the readers that are not created yet into this range. */
   fitInto(start: number, end: number): void {
     for (const row of this.#rows.values()) {
-      if (row.outcome !== Outcome.PENDING || !('offset' in row.reader)) continue;
+      if (!isUncreated(row) || !('offset' in row.reader)) continue;
       const reader = { ...row.reader, offset: Math.max(start, Math.min(end, row.reader.offset)) };
       this.apply({ type: DescribedChange.PUT, row: { ...row, reader } });
     }
@@ -181,7 +181,13 @@ export function uncreated<Kind extends ReaderKind>(
 ): DescribedRow<Kind> | undefined {
   if (!modules.has(DESCRIBED_READERS) || roleOf(modules) !== MirrorRole.PROMOTED) return undefined;
   const row = modules.of(DESCRIBED_READERS).get(kind, name);
-  return row?.outcome === Outcome.PENDING || row?.outcome === Outcome.AWAITED ? row : undefined;
+  return row !== undefined && isUncreated(row) ? row : undefined;
+}
+
+/** A forward starts at its row's offset even if the log has kept no records for it. */
+function isUncreated({ reader, outcome }: AnyRow): boolean {
+  if (outcome === Outcome.MISSING) return reader.kind === ReaderKind.FORWARD;
+  return outcome === Outcome.PENDING || outcome === Outcome.AWAITED;
 }
 
 /** Records the outcome of a row, which then keeps no records. The row remains for the report, without its large fields. */

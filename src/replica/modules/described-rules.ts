@@ -60,9 +60,10 @@ export function releaseForward(replica: LogReplica, name: string): void {
   const { modules, writes, condition } = replica;
   if (condition.writes !== 0) return;
   const row = uncreated(replica, ReaderKind.FORWARD, name);
-  if (row?.outcome !== Outcome.AWAITED) return;
+  if (row === undefined || row.outcome === Outcome.PENDING) return;
   const forwards = modules.view(DESCRIBED_READERS).list(ReaderKind.FORWARD);
-  if (forwards.every((other) => other === row || other.outcome !== Outcome.AWAITED)) {
+  const awaited = forwards.filter(({ outcome }) => outcome === Outcome.AWAITED);
+  if (awaited.length === 1 && awaited[0] === row) {
     writes.stagePosition(SOURCE_READERS, NONE);
     writes.flushPositions();
     modules.stage(COPIED_POSITIONS, { name: SOURCE_READERS, isCopied: 0 });

@@ -79,6 +79,23 @@ test("a promoted log keeps records for its source's forward, which then continue
   assert.equal([await positionsAt(site, 'default'), await notesOf(site)], [{}, '']);
 });
 
+test("a promoted log without drop-read does not resend what its source's forward has delivered", async () => {
+  const [target, hub] = [await Site.start(), await Site.start()];
+  const forward = `--forward=default=sidelog://${target.address}/default`;
+  // A log that is older than its forward has no drop-read.
+  await hub.append('default', 'a', 'b');
+  await hub.restart([forward]);
+  const site = await startStandby(hub, 'default');
+  await hub.user.lines('forward wait default');
+  await site.user.lines('log wait default');
+  await hub.server.end();
+  assert.match((await promote(site, 'default')).leftBehind, "had reached this log's offset 2");
+  await site.restart([forward]);
+  await site.append('default', 'c');
+  await site.user.lines('forward wait default');
+  assert.equal(await target.values('default'), ['a', 'b', 'c']);
+});
+
 test("only copyPositions=true gets other mirrors' positions, and false gets no description", async () => {
   const hub = await Site.start();
   await hub.user.lines('log create events --drop-read');

@@ -1,11 +1,12 @@
 // A standby copies its source's scheduled records, and `log wait` says when it has everything.
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
+import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TestCluster } from '../../support/cluster.ts';
-import { endAll, freeAddress, until } from '../../support/sidecar.ts';
+import { endAll, freeAddress, temporaryFolder, until } from '../../support/sidecar.ts';
 import { mirrorFlags, PATIENCE_MS, Site, startPair } from './support.ts';
 
 const test = suite('features/mirrors/scheduled');
@@ -101,6 +102,21 @@ test('the copy follows a restored source, and passes through a chain of mirrors'
   await middle.user.lines('log wait events');
   await takeOver(middle, site);
   assert.equal(await pendingAt(site), ['before the backup', 'after the restore']);
+});
+
+test('a mirror that has only scheduled records keeps them if its source returns empty', async () => {
+  const [hub, site] = await startPair();
+  await schedule(hub, 'reminder');
+  await site.user.lines('log wait events');
+  await site.server.end();
+  await hub.server.end();
+  hub.dataDir = join(temporaryFolder(), 'data');
+  await hub.start();
+  await hub.user.lines('log create events');
+  await site.start();
+  await site.untilState('events', 'held');
+  await site.user.lines('log promote events');
+  assert.equal(await pendingAt(site), ['reminder']);
 });
 
 test('a copy is deleted with its mirror, and when the mirror stops following it', async () => {
