@@ -35,8 +35,6 @@ import type { RoundSizing } from './sizing.ts';
 
 /** A round keeps its own records, so the cache only needs the chunk in which the next round begins. */
 const CHUNKS_MAX = 2;
-/** An unknown retention is reported once a record is this old. */
-const OLD_RECORD_MS = 1_800_000;
 
 export class KafkaSender implements Sender {
   /** Always false, because `step` awaits its requests. */
@@ -236,8 +234,7 @@ export class KafkaSender implements Sender {
       batch.aheadMs = encoded.maxTimestamp - encoding.nowMs;
       return { ...encoded, partition: batch.partition, sequence: batch.sequence };
     });
-    if (pending.some(({ newestMs }) => encoding.nowMs - newestMs > OLD_RECORD_MS))
-      this.#warnOfRetention(topic);
+    if (pending.some(({ retimed }) => retimed > 0)) this.#warnOfRetention(topic);
     const responses = await session.produce(span.destination, span.round.producer, outgoing);
     for (const [at, batch] of pending.entries()) batch.receive(responses[at]!);
     const gap = pending.find(
@@ -305,7 +302,7 @@ export class KafkaSender implements Sender {
     this.#hasWarnedOfRetention = true;
     this.#parts.failures.warn(
       'forward cannot read the retention of its topic',
-      `the forward assumes that ${destination.topic} keeps records for seven days, and Kafka may delete an old backlog at once if it does not`,
+      `the forward assumes that ${destination.topic} keeps records for only ten minutes, so it raises the timestamps of older records`,
       "Grant the forward's user DescribeConfigs on the topic",
     );
   }

@@ -6,8 +6,9 @@ import { NONE } from '../../../wire/limits.ts';
 
 const HOUR_MS = 3_600_000;
 const AHEAD_LIMIT_LIFE_MS = HOUR_MS;
-/** Kafka's defaults apply to a topic whose configs cannot be read. */
-const RETENTION_MS_DEFAULT = 7 * 24 * HOUR_MS;
+/** For a topic whose configs cannot be read. Assuming too much loses records; too little only changes timestamps. */
+const RETENTION_MS_ASSUMED = 600_000;
+/** Kafka's default. */
 const AHEAD_MS_DEFAULT = HOUR_MS;
 /** The rest of the topic's limit allows for a difference between the clocks. */
 const AHEAD_SHARE = 0.9;
@@ -29,7 +30,7 @@ export const TIME_CONFIGS: readonly string[] = [
 export interface TimeRules {
   readonly ageMsMax: number;
   readonly aheadMsMax: number;
-  /** True if `ageMsMax` rests on the default retention, because the topic's is unknown. */
+  /** True if `ageMsMax` rests on an assumed retention, because the topic's is unknown. */
   readonly isRetentionAssumed: boolean;
 }
 
@@ -43,7 +44,7 @@ export function timeRulesOf(configs: ReadonlyMap<string, string> | null, keepsTi
     return Number(text) < 0 ? Infinity : Number(text);
   };
   const deletes = configs?.get('cleanup.policy')?.includes('delete') ?? true;
-  const retentionMs = deletes ? (limit('retention.ms') ?? RETENTION_MS_DEFAULT) : Infinity;
+  const retentionMs = deletes ? (limit('retention.ms') ?? RETENTION_MS_ASSUMED) : Infinity;
   // Before Kafka 3.6, one config limits both directions.
   const differenceMs = limit('message.timestamp.difference.max.ms');
   const beforeMs = Math.min(limit('message.timestamp.before.max.ms') ?? Infinity, differenceMs ?? Infinity);

@@ -12,7 +12,7 @@ import { ResponseFrames } from '../../../../src/features/forwards/targets/kafka/
 import { scram } from '../../../../src/features/forwards/targets/kafka/sasl.ts';
 import { API_VERSIONS_LAYOUT } from '../../../../src/kafka-wire/messages.ts';
 import { loadForwards } from '../../../../src/wiring/forwards/build.ts';
-import { DAY_MS, HOUR_MS } from '../../../sim/kafka-forward/model.ts';
+import { HOUR_MS } from '../../../sim/kafka-forward/model.ts';
 import { fileWith } from '../http/support.ts';
 import { settingsOf } from '../../../../src/start/config.ts';
 import { encodeResponse, RESPONSES, TOPIC } from './responses.ts';
@@ -205,7 +205,7 @@ test("the oldest timestamp that is sent depends on the topic's configs", () => {
   const ageOf = (configs) => timeRulesOf(configs && new Map(Object.entries(configs)), false).ageMsMax;
   const hour = { 'retention.ms': String(HOUR_MS) };
   assert.equal([null, hour, { ...hour, 'cleanup.policy': 'compact,delete' }].map(ageOf), [
-    3.5 * DAY_MS,
+    5 * 60_000,
     HOUR_MS / 2,
     HOUR_MS / 2,
   ]);

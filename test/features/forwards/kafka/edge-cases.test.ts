@@ -55,7 +55,7 @@ test('configs without a retention get the warning too', async () => {
   site.kafka.configs.delete('retention.ms');
   await site.edge.crash();
   await site.produce(1, () => ({ clientTime: site.nowMs - DAY_MS }));
-  assert.match((await site.drain()).lastError, /assumes .* seven days/);
+  assert.match((await site.drain()).lastError, /assumes .* ten minutes/);
 });
 
 test('a topic whose size limit admits no record holds the forward', async () => {

@@ -247,14 +247,17 @@ test('with keepTimes, a time that Kafka refuses makes a dead letter', async () =
   assert.equal([retimed, dead, site.duplicates([1])], [0, 1, 0]);
 });
 
-test('an old backlog for a topic with hidden configs gets a warning', async () => {
+test('an old backlog survives a short retention that the forward cannot read, and gets a warning', async () => {
   const site = await KafkaSite.start();
+  site.kafka.configs.set('retention.ms', String(HOUR_MS));
   site.kafka.hidesConfigs = true;
   await site.edge.crash();
   await site.produce(1);
   assert.is((await site.drain()).lastError, '');
   await site.produce(1, () => ({ clientTime: site.nowMs - DAY_MS }));
-  assert.match((await site.drain()).lastError, /assumes .* seven days.*DescribeConfigs/);
+  const { retimed, lastError } = await site.drain();
+  assert.equal([retimed, site.duplicates()], [1, 0]);
+  assert.match(lastError, /assumes .* ten minutes.*DescribeConfigs/);
 });
 
 test('the retries that Kafka cannot recognize are counted', async () => {
