@@ -7,8 +7,8 @@
  * @property {string[]} [sources] A change there selects the area, as does a change to its tests. An entry without a
  *   final slash is a prefix of file names, and such a file also stays in the row of its folder.
  * @property {string[]} tests Folders and single files. `npm test` runs those that are not `slow` or `long`.
- * @property {string[]} [slow] Files that take more than about ten seconds, or wait for a real timer of five.
- *   `.ci/run` adds them.
+ * @property {string[]} [slow] The files that "A test" in docs/internals/extending.md defines as slow. `.ci/run` adds
+ *   them.
  * @property {string[]} [long] Tests at scale, and those that need large programs. `.ci/long` runs them.
  * @property {string[]} [needs] What `.ci/long` fetches for the long tests, by its name in `.ci/fetch/`.
  * @property {string[]} [simulations] The simulator's modes, by the names of their steps in `.ci/long`.
