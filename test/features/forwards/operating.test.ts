@@ -69,6 +69,33 @@ test('a cloned directory holds, and loses nothing under a new origin', async () 
   );
 });
 
+test('a node that was started on a disk snapshot still holds after a restore, and skips nothing', async () => {
+  const hub = await startHub();
+  const args = forwardFlags(hub.address);
+  const [snapshot, backup, dataDir] = [newFolder(), newFolder(), newFolder()];
+  const image = await serve({ args });
+  await image.end();
+  cpSync(image.dataDir, snapshot, { recursive: true });
+  const lost = await serve({ dataDir: image.dataDir, args });
+  await produce(lost.address, series('lost', 0, 20));
+  await drained(lost.address);
+  await lost.end();
+  const returned = await serve({ dataDir: snapshot, args });
+  await produce(returned.address, series('new', 0, 5));
+  await returned.end();
+  assert.is((await run(['backup', backup, '--data-dir', snapshot])).code, 0);
+  assert.is((await run(['restore', backup, '--data-dir', dataDir])).code, 0);
+  const { address } = await serve({ dataDir, args });
+  const status = await statusWhen(address, ({ state, behind }) => state === 'held' || behind === 0);
+  assert.equal([status.state, status.behind], ['held', 5]);
+  assert.is((await ask(address, '/new-origin', 'POST')).status, 200);
+  await drained(address);
+  assert.is(
+    checksum(await readAll(hub.address)),
+    checksum([...series('lost', 0, 20), ...series('new', 0, 5)]),
+  );
+});
+
 test('the backlog in a restored backup does not arrive twice, and what is appended after it does arrive', async () => {
   const { edge, args, hubAddress } = await edgeWithBacklog(series('a', 0, 10), { ownProcess: true });
   const [backup, dataDir] = [newFolder(), newFolder()];

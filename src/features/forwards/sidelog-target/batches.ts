@@ -7,7 +7,7 @@ import {
   unpack,
 } from '../../../replica/records/unpack.ts';
 import * as batch from '../../../wire/batch.ts';
-import { readU32, Writer, writeU16, writeU32 } from '../../../wire/bytes.ts';
+import { readU32, readU64, Writer, writeU16, writeU32 } from '../../../wire/bytes.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX } from '../../../wire/limits.ts';
 import { Compression } from '../../../wire/ops.ts';
@@ -23,6 +23,8 @@ interface SourceRecords {
   readonly bytes: Buffer;
   readonly count: number;
 }
+
+const CHECK_SIZE = 12;
 
 /** One committed batch with valid checksums. */
 export class SourceBatch {
@@ -56,10 +58,15 @@ export class SourceBatch {
    * append_time, u32 body_crc.
    */
   get check(): Buffer {
-    const w = new Writer(12);
+    const w = new Writer(CHECK_SIZE);
     w.u64(this.appendTime);
     w.u32(batch.bodyCrc(this.#buffer, this.#at));
     return w.copy();
+  }
+
+  /** Whether this batch was appended later than the batch with that check. */
+  isNewerThan(check: Buffer): boolean {
+    return check.length === CHECK_SIZE && this.appendTime > readU64(check, 0);
   }
 
   /**

@@ -27,8 +27,8 @@ export interface FoundCursor {
 }
 
 /**
- * Whether the cursor's check matches this log's batch just before the cursor. `gone` means that the batch
- * cannot be read.
+ * Whether the cursor's check matches this log's batch just before the cursor, or, for a cursor beyond the end,
+ * whether it can belong to a later batch of this log. `gone` means that the batch cannot be read.
  */
 export type CheckResult = 'fits' | 'differs' | 'gone';
 
@@ -50,8 +50,9 @@ type Resumption =
 type Row = Pick<ForwardRow, 'position' | 'confirmed'>;
 
 /** Whether `resume` needs the check compared, which costs a read. */
-export function needsCheck(row: Row, { next, end }: FoundCursor): boolean {
-  return next !== row.confirmed && next > 0 && next <= end;
+export function needsCheck(row: Row, { next, end, isFormer }: FoundCursor): boolean {
+  if (next > end) return isFormer && end > row.position;
+  return next !== row.confirmed && next > 0;
 }
 
 export function resume(row: Row, cursor: FoundCursor, check: CheckResult): Resumption {
@@ -61,7 +62,8 @@ export function resume(row: Row, cursor: FoundCursor, check: CheckResult): Resum
   const isChecked = needsCheck(row, cursor);
   if (isChecked && check === 'differs') return { kind: 'cloned' };
   const offset = Math.min(cursor.next, cursor.end);
-  if (offset > row.position) return { kind: isChecked && check === 'gone' ? 'lose' : 'advance', offset };
+  const isUnproven = isChecked && check === 'gone' && cursor.next <= cursor.end;
+  if (offset > row.position) return { kind: isUnproven ? 'lose' : 'advance', offset };
   // The records between `confirmed` and the position were given up, and are not resent.
   return offset < row.confirmed ? { kind: 'rewind', offset } : { kind: 'stay' };
 }

@@ -170,9 +170,11 @@ export class SidelogSender implements Sender {
     }
   }
 
-  async #compareCheck({ next, check }: UpstreamCursor): Promise<CheckResult> {
-    const batch = await batchAt(this.#parts.replica, next - 1);
+  async #compareCheck({ next, end, check }: OriginCursor): Promise<CheckResult> {
+    const batch = await batchAt(this.#parts.replica, Math.min(next, end) - 1);
     if (batch === null) return 'gone';
+    // Append times never fall, so a log that continued this one cannot have an older batch at a higher offset.
+    if (next > end) return batch.baseOffset < end && batch.isNewerThan(check) ? 'differs' : 'fits';
     return batch.check.equals(check) ? 'fits' : 'differs';
   }
 
