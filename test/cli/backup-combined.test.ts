@@ -1,10 +1,11 @@
 // `sidelog restore` with the backups of several nodes, and `sidelog backup` of stale or stopped nodes.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { STANDBY_FILE } from '../../src/features/bucket/standby/marker.ts';
+import { decodeDescriptor, type LogDescriptor } from '../../src/replica/settings.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { exportDirectory } from '../node/backup/export-directory.ts';
 import { Site } from '../node/backup/lagging-backups.ts';
@@ -18,11 +19,21 @@ test.after.each(endAll);
 const fresh = (): string => join(temporaryFolder(), 'new');
 const LOGS = ['a', 'b', 'c'];
 
-async function backUp(node: SimNode): Promise<string> {
-  const [folder, dataDir] = [fresh(), await exportDirectory(node, 'sync.json')];
+async function exportStopped(node: SimNode): Promise<string> {
+  const dataDir = await exportDirectory(node, 'sync.json');
   // By the real clock, a node that runs on simulated time has crashed long ago.
   const note = join(dataDir, 'sync.json');
   writeFileSync(note, JSON.stringify({ ...JSON.parse(readFileSync(note, 'utf8')), isStopped: true }));
+  return dataDir;
+}
+
+function filesIn(dataDir: string, suffix: string): string[] {
+  const names = readdirSync(join(dataDir, 'logs'), { recursive: true, encoding: 'utf8' });
+  return names.filter((name) => name.endsWith(suffix)).map((name) => join(dataDir, 'logs', name));
+}
+
+async function backUp(node: SimNode): Promise<string> {
+  const [folder, dataDir] = [fresh(), await exportStopped(node)];
   const { code, stderr } = await run(['backup', folder, '--data-dir', dataDir]);
   assert.is(code, 1);
   assert.match(stderr, /stored only on other nodes; back up the other nodes too/, stderr);
@@ -96,6 +107,33 @@ test('a missing log, and progress that nothing orders, need --accept-loss', asyn
     const { code, stderr } = await restore(folders[0]!, other);
     assert.equal([code, /cannot be combined/.test(stderr)], [2, true]);
   }
+});
+
+test('the newest settings are restored, and records that only a damaged copy has need --accept-loss', async () => {
+  const site = await Site.start(9);
+  const { story } = site;
+  const [older, newer, dataDir, dayMs] = [fresh(), fresh(), fresh(), 86_400_000];
+  await site.create('orders', { retainMs: dayMs });
+  await story.finish(site.append('jobs', '<first>'));
+  await story.pass(12);
+  await run(['backup', older, '--data-dir', await exportStopped(story.nodes[2]!)]);
+  await story.finish(site.logs.alter({ log: 'orders' }, { retainMs: 30 * dayMs }));
+  await story.finish(site.append('jobs', '<second>'));
+  await story.pass(3);
+  const damaged = await exportStopped(site.n1);
+  const segment = filesIn(damaged, '.seg').find((path) => readFileSync(path).includes('<first>'))!;
+  writeFileSync(segment, readFileSync(segment, 'latin1').replace('<first>', '<FIRST>'), 'latin1');
+  await run(['backup', newer, '--data-dir', damaged]);
+
+  const restore = ['restore', older, newer, '--data-dir', dataDir];
+  const { code, stderr } = await run(restore);
+  assert.is(code, 1);
+  assert.match(stderr, /nothing was restored: .* log "jobs" is damaged .* offset 2, .* offset 1;/);
+  assert.is((await run([...restore, '--accept-loss'])).code, 0);
+  const descriptors = filesIn(dataDir, 'log.json').map(
+    (path) => decodeDescriptor(readFileSync(path)) as LogDescriptor,
+  );
+  assert.is(descriptors.find(({ name }) => name === 'orders')!.settings.retainMs, 30 * dayMs);
 });
 
 test("the backup of a bucket's standby exits with 1, and can be restored", async () => {

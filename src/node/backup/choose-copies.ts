@@ -34,12 +34,18 @@ export interface Choice<Backup> {
   readonly isOrdered: boolean;
 }
 
+/** A damaged copy that has entries after the end of the log's newest intact copy. */
+export interface DiscardedEnd {
+  readonly damaged: CopiedLog;
+  readonly intact: CopiedLog;
+}
+
 /** Omits the logs of which no backup has a copy. */
 export function chooseCopies<Backup extends NodeBackup>(
   backups: readonly Backup[],
   uids: ReadonlySet<string>,
 ): Choice<Backup>[] {
-  const logs = candidatesOf(backups, uids);
+  const logs = copiesOf(backups, uids).map(withoutDamaged);
   const isJournal = ([newest]: Candidate<Backup>[]): boolean => isJournalLog(newest!.copy.log);
   const others = logs.filter((log) => !isJournal(log));
   const holders = others.map((log) => holdersUpTo(log, log[0]!));
@@ -54,8 +60,16 @@ export function chooseCopies<Backup extends NodeBackup>(
   return [...journals, ...others.map((log) => choose(backups, log, withJournals))];
 }
 
-/** Returns the copies of each log, newest first. A damaged copy counts only if the log has no other. */
-function candidatesOf<Backup extends NodeBackup>(
+/** Returns the logs that lose their newest entries, because `chooseCopies` prefers an intact copy. */
+export function findDiscardedEnds(backups: readonly NodeBackup[], uids: ReadonlySet<string>): DiscardedEnd[] {
+  return copiesOf(backups, uids).flatMap((log) => {
+    const [newest, usable] = [log[0]!.copy, withoutDamaged(log)[0]!.copy];
+    return compareEnds(newest, usable) > 0 ? { damaged: newest, intact: usable } : [];
+  });
+}
+
+/** Returns the copies of each log, newest first. */
+function copiesOf<Backup extends NodeBackup>(
   backups: readonly Backup[],
   uids: ReadonlySet<string>,
 ): Candidate<Backup>[][] {
@@ -65,10 +79,13 @@ function candidatesOf<Backup extends NodeBackup>(
       byUid.set(copy.logUid, [...(byUid.get(copy.logUid) ?? []), { backup, copy }]);
     }
   }
-  return [...byUid].map(([uid, all]) => {
-    const intact = all.filter(({ backup }) => !backup.damagedUids.includes(uid));
-    return (intact.length > 0 ? intact : all).sort((a, b) => compareEnds(b.copy, a.copy));
-  });
+  return [...byUid.values()].map((log) => log.sort((a, b) => compareEnds(b.copy, a.copy)));
+}
+
+/** A damaged copy counts only if the log has no other. */
+function withoutDamaged<Backup extends NodeBackup>(log: Candidate<Backup>[]): Candidate<Backup>[] {
+  const intact = log.filter(({ backup, copy }) => !backup.damagedUids.includes(copy.logUid));
+  return intact.length > 0 ? intact : log;
 }
 
 /** As in an election, the term counts first, because a deposed leader may have a longer, uncommitted tail. */

@@ -5,7 +5,14 @@
 import type { Catalog } from '../../catalog/catalog.ts';
 import type { Disk } from '../../index/disk.ts';
 import { type FoundLog, LogFiles, LOGS } from '../logs/files.ts';
-import { type Choice, CLOCK_SKEW_MS, chooseCopies, type NodeBackup } from './choose-copies.ts';
+import {
+  type Choice,
+  CLOCK_SKEW_MS,
+  chooseCopies,
+  type DiscardedEnd,
+  findDiscardedEnds,
+  type NodeBackup,
+} from './choose-copies.ts';
 import { Copies } from './copies.ts';
 import { type CopyFacts, factsOf } from './copy-facts.ts';
 import { type CopyPorts, tryCopy, unlessFailed } from './copy-logs.ts';
@@ -34,14 +41,17 @@ export async function combineBackups(ports: Ports, parts: readonly BackupPart[])
   const { catalog, catalogIndex } = parts.reduce((a, b) => (b.catalogIndex > a.catalogIndex ? b : a));
   const logs = [...catalog.logs.values()].filter((log) => log !== catalog.own);
   const existing = logs.filter(({ phase }) => phase === 'live' || phase === 'founding');
-  const choices = chooseCopies(parts, new Set(existing.map(({ uid }) => uid)));
+  const uids = new Set(existing.map(({ uid }) => uid));
+  const choices = chooseCopies(parts, uids);
   const chosenUids = new Set(choices.map(({ records }) => records.copy.logUid));
   const missing = existing.filter(({ uid, phase }) => phase === 'live' && !chosenUids.has(uid));
   const faults = missing.map(({ name }) => `log "${name}" is in none of these backups`);
+  faults.push(...findDiscardedEnds(parts, uids).map(describeDiscardedEnd));
 
   const listings = new Map<BackupPart, Map<string, FoundLog>>();
   for (const part of parts) {
-    listings.set(part, new Map((await new LogFiles(part.disk).look()).map((found) => [found.uid, found])));
+    const folders = await new LogFiles(part.disk).look();
+    listings.set(part, new Map(folders.map((found) => [found.uid, withSettingsOf(catalog, found)])));
   }
   const copied: CopyFacts[] = [];
   const restored: string[] = [];
@@ -62,6 +72,21 @@ export async function combineBackups(ports: Ports, parts: readonly BackupPart[])
     (kind === 'lag' || kind === 'absent' ? faults : warnings).push(`even in the newest backup, ${message}`);
   }
   return { restored, faults: [...new Set(faults)], warnings: [...new Set(warnings)] };
+}
+
+function describeDiscardedEnd({ damaged, intact }: DiscardedEnd): string {
+  return (
+    `the newest copy of log "${damaged.log}" is damaged and ends at offset ${damaged.nextOffset}, ` +
+    `so the restore uses an older copy that ends at offset ${intact.nextOffset}`
+  );
+}
+
+/** A change of settings adds no entry to its log, so the copy with the newest records may have outdated settings. */
+function withSettingsOf(catalog: Catalog, found: FoundLog): FoundLog {
+  const { uid, descriptor } = found;
+  const settings = catalog.logs.get(uid)?.settings;
+  if (settings === undefined || typeof descriptor === 'string') return found;
+  return { ...found, descriptor: { ...descriptor, settings } };
 }
 
 /** Copies the chosen progress, and extends it with the chosen records. */

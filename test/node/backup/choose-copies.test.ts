@@ -1,7 +1,7 @@
 // Which copies a restore takes from the backups of several nodes.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { chooseCopies } from '../../../src/node/backup/choose-copies.ts';
+import { chooseCopies, findDiscardedEnds } from '../../../src/node/backup/choose-copies.ts';
 
 const test = suite('node/backup/choose-copies');
 
@@ -33,6 +33,16 @@ function choose(...backups: ReturnType<typeof backup>[]): string[] {
 test('the newest copy has the highest term, and is not damaged', () => {
   assert.equal(choose(backup('a', { x: [9, 0, 1] }), backup('b', { x: [5, 0, 2] })), ['x b b']);
   assert.equal(choose(backup('a', { x: [9] }, { damagedUids: ['x'] }), backup('b', { x: [5] })), ['x b b']);
+});
+
+test('a damaged copy is reported only if it ends after the newest intact copy', () => {
+  const damaged = backup('a', { x: [9] }, { damagedUids: ['x'] });
+  const countWith = (...others: ReturnType<typeof backup>[]): number =>
+    findDiscardedEnds([damaged, ...others], new Set(['x'])).length;
+  assert.is(countWith(backup('b', { x: [5] })), 1);
+  assert.is(countWith(backup('b', { x: [5] }), backup('c', { x: [9] })), 0);
+  assert.is(countWith(backup('b', { x: [5, 0, 2] })), 0);
+  assert.is(countWith(), 0);
 });
 
 test('progress comes from an older copy if only that backup has the other log', () => {
