@@ -372,6 +372,8 @@ export interface Rebuilt {
   readonly isEndUnknown: boolean;
   /** Opening the log has revealed damage or missing segments, whose loss has not been accepted. */
   readonly isDamaged: boolean;
+  /** The oldest segments are missing, and their loss has not been accepted. */
+  readonly lacksStart: boolean;
 }
 
 /** Returns the newest valid snapshot, and renames the corrupt ones after it. */
@@ -399,9 +401,10 @@ export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: 
   const { fault } = rebuild;
   if (fault !== '') state.logStart = Math.max(state.logStart, log.firstOffset);
   const { isEndUnknown, damage } = log;
-  const isDamaged = damage.length > acceptedDamage(damage, state).length || lostStartOf(log, state) !== null;
+  const lacksStart = lostStartOf(log, state) !== null;
+  const isDamaged = damage.length > acceptedDamage(damage, state).length || lacksStart;
   await log.close();
-  return { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown, isDamaged };
+  return { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown, isDamaged, lacksStart };
 }
 
 /** Creates the empty first segment of a log, as the server does when it opens a new log. */

@@ -64,6 +64,8 @@ export interface OffsiteLog {
   readonly offsite: Offsite;
   /** Entries from this index onward are being read, so their files must be kept. */
   readonly neededFromIndex: number;
+  /** The oldest segments were missing at startup. The copy keeps their entries until `trimmed` is called. */
+  readonly lacksStart: boolean;
   /** Registers the watcher, and immediately reports any events that it has missed. */
   watch(watcher: OffsiteWatcher): void;
   close(): void;

@@ -140,6 +140,7 @@ export class BucketOwner {
       },
     });
     this.#keepTime();
+    this.#openLogsWithoutStart();
   }
 
   get status(): BucketStatus {
@@ -376,6 +377,7 @@ export class BucketOwner {
       if (ledger.find(descriptor.uid) === undefined) tracker.purged(descriptor.uid);
     const writer = new PackWriter(new Requests(traffic, RETRY_FOREVER), ledger);
     const compactor = new BucketCompactor({ ports, limits: options.limits, traffic, tracker, ledger, base });
+    compactor.onFailure = () => this.#openLogsWithoutStart();
     if (losses.length > 0) compactor.repair(losses);
     const activeVersion = (): number => this.#node?.directory.activeVersion.current ?? this.#activeVersion;
     const shipper = new Shipper({
@@ -405,6 +407,15 @@ export class BucketOwner {
     if (this.#isHurried) shipper.hurry();
     this.#keepTime();
     return this.#running;
+  }
+
+  /** A base may need a log's missing oldest segments, and only an open log repairs them. */
+  #openLogsWithoutStart(): void {
+    if (this.#node === null || this.#isHurried) return;
+    const { replicas } = this.#node;
+    for (const slot of replicas.slots()) {
+      if (this.#tracker.logs.get(slot.uid)?.lacksStart) void replicas.opener.open(slot);
+    }
   }
 
   #pollClients(): boolean {

@@ -80,6 +80,7 @@ export class OffsiteRepairer {
     this.#nowMs = nowMs;
     if (nowMs < this.#lookAtMs || this.isBusy || this.#hasEnded) return;
     this.#lookAtMs = nowMs + LOOK_EVERY_MS;
+    if (this.#offsite.lacksStart) this.#reportSettledStart();
     const { log, state } = this.#options;
     const ranges = patchableRanges(log, state).filter((range) => this.#mayRepair(range));
     const requested = this.#requested;
@@ -129,7 +130,11 @@ export class OffsiteRepairer {
 
   #giveUp(ranges: readonly DamageRange[]): void {
     this.#history.lost.push(...ranges);
-    // Until now, the copy has waited for the missing oldest segments.
+    this.#reportSettledStart();
+  }
+
+  /** The copy keeps the entries of missing oldest segments until they are repaired, trimmed or known to be lost. */
+  #reportSettledStart(): void {
     if (!this.awaitsLostStart) this.#offsite.trimmed(this.#options.log.firstIndex);
   }
 }

@@ -189,6 +189,53 @@ test('a disk that refuses the repair causes neither DATA_LOSS nor constant reope
   assert.equal(await valuesIn(story, life, 70), VALUES);
 });
 
+/** Returns a stopped host whose log has a snapshot and lacks its oldest segment, and the path of that segment. */
+async function withoutOldestSegment(story: Story, ack: AckKind, ending: string): Promise<[Host, string]> {
+  const host = story.newHost();
+  const life = await story.start(host, ack);
+  await fill(story, life);
+  await story.finish(life.node.replicas.slots()[0]!.upkeep!.freshSnapshot());
+  await story.stage.pass(2);
+  if (ending === 'kill') host.kill({ mode: 'process', keep: 'all' });
+  else await story.finish(host.stop(5_000));
+  return [host, destroy(filesOf(host), VALUES[0]!, 'segment')];
+}
+
+// After a shutdown, a base has the entries. After a kill, only packs have them.
+for (const ending of ['shutdown', 'kill']) {
+  test(`after a ${ending}, the bucket keeps an oldest segment that the disk cannot write back`, async () => {
+    const story = new Story(SEED);
+    const [host, missing] = await withoutOldestSegment(story, 'bucket', ending);
+    host.disk.fail(({ call, path }) => (call.startsWith('write') && path.startsWith(missing) ? 'EIO' : null));
+    await fill(story, await story.start(host), LATER);
+    await story.stage.pass(5);
+    await story.finish(host.stop(5_000));
+    assert.equal(await valuesIn(story, await story.start()), [...VALUES, ...LATER]);
+  });
+
+  test(`after a ${ending}, a startup without the bucket repairs the oldest segment later`, async () => {
+    const story = new Story(SEED);
+    const [host, missing] = await withoutOldestSegment(story, 'disk', ending);
+    story.store.fate = AWAY;
+    const life = await story.start(host, 'disk');
+    story.store.fate = () => ({});
+    await story.stage.pass(30);
+    assert.ok(await story.finish(host.disk.exists(missing)), 'the repair needs no reader');
+    assert.equal(await valuesIn(story, life), VALUES);
+    await story.finish(host.stop(5_000));
+    assert.equal(await valuesIn(story, await story.start()), VALUES);
+  });
+}
+
+test('bases are written if the bucket lacks the missing oldest segment too', async () => {
+  const story = new Story(SEED);
+  const [host] = await withoutOldestSegment(story, 'bucket', 'shutdown');
+  for (const key of story.store.keys('runs/')) story.store.objects.delete(key);
+  const life = await story.start(host);
+  await story.stage.pass(20);
+  assert.equal([life.owner.status.repairs, life.owner.status.missingObjects], [1, 0]);
+});
+
 test('trimmed segments are not fetched', async () => {
   const story = new Story(SEED);
   const [host, life] = await restartedNode(story);

@@ -75,7 +75,9 @@ export async function planBase(input: PlanInput): Promise<LogPlan[]> {
 }
 
 async function planLog(disk: Disk, log: LocalLog, earlier: BaseLog | undefined): Promise<LogPlan> {
-  const { descriptor, firstIndex, endIndex, replayStart = 0 } = log;
+  const { descriptor, endIndex, replayStart = 0 } = log;
+  // Missing segments are not a trim. The base keeps their entries, and fails if it would have to read them.
+  const firstIndex = log.lacksStart ? 1 : log.firstIndex;
   const reader = new LogReader(disk, descriptor.uid);
   reader.followsDeletion = true;
   const isTrimmed = earlier === undefined || earlier.start.index < firstIndex - 1;

@@ -64,6 +64,8 @@ function unlessStopped(error: unknown): void {
 export class BucketCompactor {
   /** Called when `dueAtMs` may have moved earlier. */
   onWork: () => void = () => {};
+  /** Called when a base could not be written. */
+  onFailure: () => void = () => {};
   /** Returns the state that the node stores in `time.json`. No base is written until this is set. */
   time: (() => TimeKept) | null = null;
   base: Base | null;
@@ -356,7 +358,9 @@ export class BucketCompactor {
     const starts = new Map(
       base?.logs.map(({ descriptor, start }) => [descriptorOf(descriptor).uid, start.index]),
     );
-    const isTrimmed = [...tracker.logs].some(([uid, log]) => log.firstIndex > (starts.get(uid) ?? 0) + 1);
+    const isTrimmed = [...tracker.logs].some(
+      ([uid, log]) => !log.lacksStart && log.firstIndex > (starts.get(uid) ?? 0) + 1,
+    );
     // Nodes that each run only briefly would otherwise never find a deleted log old enough to remove it.
     const lacksAge = [...tracker.logs].some(
       ([uid, log]) => isDeleted(log) && base?.time?.ages.deleted?.[uid] === undefined,
@@ -391,6 +395,7 @@ export class BucketCompactor {
     const { tracker, ports } = this.#parts;
     const { clock, logEvent } = ports;
     this.#retryAtMs = clock.monotonicMs() + Math.min(RETRY_MS * this.#failures++, RETRY_MS_MAX);
+    this.onFailure();
     if (tracker.isAboutTrash(error)) {
       if (this.#failures > FAILURES_BEFORE_WARNING) tracker.dropFromTrash(error);
       return;

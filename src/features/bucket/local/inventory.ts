@@ -28,6 +28,8 @@ export interface EntryRange {
   readonly replayStart?: number;
   /** Set if opening the log reveals damage whose loss has not been accepted. */
   readonly isDamaged?: boolean;
+  /** Set if entries before `firstIndex` are missing and were not trimmed. The bucket must keep them for a repair. */
+  readonly lacksStart?: boolean;
 }
 
 export interface Inventory {
@@ -94,16 +96,12 @@ export async function findRange(
     const directory = await new LogFiles(disk).generationFolder(folder);
     const [firstIndex] = listSegments(await disk.list(directory));
     if (firstIndex === undefined) return { firstIndex: 1, endIndex: 0 };
-    const { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown, isDamaged } = await stateAt(
-      disk,
-      directory,
-      Buffer.from(uid, 'hex'),
-      '',
-      yieldTurn,
-    );
-    if (isEndUnknown) return { firstIndex, endIndex: lastIndex, readableEnd: nextOffset };
+    const rebuilt = await stateAt(disk, directory, Buffer.from(uid, 'hex'), '', yieldTurn);
+    const { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown, isDamaged, lacksStart } = rebuilt;
+    const range = { firstIndex, endIndex: lastIndex, lacksStart };
+    if (isEndUnknown) return { ...range, readableEnd: nextOffset };
     if (aheadOfLog) return 'entries below a snapshot are missing';
-    return fault || { firstIndex, endIndex: lastIndex, replayStart: replayStartOf(state.modules), isDamaged };
+    return fault || { ...range, replayStart: replayStartOf(state.modules), isDamaged };
   } catch (error) {
     const isUnreadable = error instanceof DiskError && ['EIO', 'ENOENT'].includes(error.code);
     if (!(error instanceof DamageError || error instanceof RestoreError || isUnreadable)) throw error;

@@ -99,8 +99,8 @@ export class Tracker implements Offsite {
   /** Registers the logs that are on disk at startup. */
   add(logs: readonly LocalLog[]): void {
     for (const { descriptor } of logs.filter(hasUnknownEnd)) this.#withheld.set(descriptor.uid, true);
-    for (const { descriptor, firstIndex, endIndex, replayStart = 0 } of logs) {
-      Object.assign(this.#track(descriptor), { firstIndex, endIndex, replayStart });
+    for (const { descriptor, firstIndex, endIndex, replayStart = 0, lacksStart = false } of logs) {
+      Object.assign(this.#track(descriptor), { firstIndex, endIndex, replayStart, lacksStart });
       this.markDirty(descriptor.uid);
     }
   }
@@ -304,6 +304,7 @@ class TrackedLog implements OffsiteLog {
   readonly reader: LogReader;
   descriptor: LogDescriptor;
   firstIndex = 1;
+  lacksStart = false;
   /** Null for a new log before it is opened. */
   endIndex: number | null = null;
   replayStart = 0;
@@ -359,8 +360,9 @@ class TrackedLog implements OffsiteLog {
   }
 
   trimmed(firstIndex: number): void {
-    if (firstIndex === this.firstIndex) return;
+    if (firstIndex === this.firstIndex && !this.lacksStart) return;
     this.firstIndex = firstIndex;
+    this.lacksStart = false;
     // The first trim may repeat that of a predecessor. Nodes that die early would otherwise never erase the bucket.
     this.offsite.noteGarbage(!this.#wasTrimmed && needsErasure(this.descriptor));
     this.#wasTrimmed = true;
@@ -368,9 +370,11 @@ class TrackedLog implements OffsiteLog {
 
   capture(): CapturedLog | null {
     const { descriptor, firstIndex, endIndex, replayStart } = this;
+    // No repair runs in the trash.
+    const lacksStart = this.lacksStart && !isDeleted(this);
     return endIndex === null
       ? null
-      : { descriptor, firstIndex, endIndex, replayStart, term: this.#term, log: this };
+      : { descriptor, firstIndex, endIndex, replayStart, lacksStart, term: this.#term, log: this };
   }
 
   /** Syncs a log that acks before fsync, so that the bucket never gets ahead of the disk. */
