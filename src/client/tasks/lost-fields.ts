@@ -4,8 +4,10 @@ import { inspect, types } from 'node:util';
 import { isError } from '../groups/error-text.ts';
 import { guardedObjects, type Replacer } from '../json-loss.ts';
 
-/** A longer description uses wildcards, so that it fits into a header. */
+/** A longer description uses wildcards where they are exact, so that it fits into a header. */
 const DESCRIPTION_SIZE_MAX = 32 * 1024;
+/** A single wildcard is tried at this many depths. Each attempt copies all paths. */
+const WILDCARD_DEPTHS_MAX = 6;
 /** Deeper data, and data with a cycle, takes the path with a replacer. */
 const PLAIN_DEPTH_MAX = 32;
 const ITERATOR = 'Symbol.iterator';
@@ -30,6 +32,7 @@ const ERROR_PROTOTYPE: object = Object.create(Error.prototype, {
 
 /** Null stands for every member of its container. */
 type Path = readonly (string | number | null)[];
+type WildcardRule = (path: Path, depth: number) => boolean;
 type Container = Record<string, unknown>;
 
 interface Change {
@@ -65,22 +68,14 @@ export class LossCollector {
     };
   }
 
-  /** Returns a JSON array of `Loss`, or null if the value has lost nothing. */
-  describe(): string | null {
+  /** Returns a JSON array of `Loss`, or null if the value has lost nothing. `json` is the encoded value. */
+  describe(json: string | undefined): string | null {
     if (this.#paths === null) return null;
-    for (const wildcardType of ['none', 'number', 'all']) {
-      const generalize = (path: Path): string =>
-        JSON.stringify(
-          path.map((key) => (wildcardType === 'all' || typeof key === wildcardType ? null : key)),
-        );
-      const losses = Array.from(
-        this.#paths,
-        ([change, paths]) => `{"paths":[${[...new Set(paths.map(generalize))]}],${change.slice(1)}`,
-      );
-      const description = `[${losses}]`;
-      if (Buffer.byteLength(description) <= DESCRIPTION_SIZE_MAX) return description;
-    }
-    throw new TypeError('JSON removes too many different fields from it; use plain data');
+    const losses = Array.from(this.#paths, ([change, paths]): Loss => ({ paths, ...JSON.parse(change) }));
+    const description = JSON.stringify(losses);
+    if (fitsHeader(description)) return description;
+    const value: unknown = JSON.parse(json ?? 'null');
+    return JSON.stringify(losses.map((loss) => ({ ...loss, paths: fewestPaths(loss, value) })));
   }
 
   #visit(holder: object, key: string, part: unknown): void {
@@ -110,6 +105,54 @@ export class LossCollector {
     this.#paths ??= new Map();
     if (!this.#paths.get(text)?.push(path)) this.#paths.set(text, [path]);
   }
+}
+
+export function fitsHeader(description: string): boolean {
+  return Buffer.byteLength(description) <= DESCRIPTION_SIZE_MAX;
+}
+
+/** Shortens the paths of a loss with wildcards, unless decoding would then change other parts of `value`. */
+function fewestPaths(loss: Loss, value: unknown): readonly Path[] {
+  const ownPaths = new Set(loss.paths.map((path) => JSON.stringify(path.map(String))));
+  const isExact = (paths: readonly Path[]): boolean => {
+    let matchesOther = false;
+    visitAll({ value }, paths, (holder, key, path) => {
+      matchesOther ||= appliesTo(loss, holder[key]) && !ownPaths.has(JSON.stringify(path));
+    });
+    return !matchesOther;
+  };
+  const candidates = wildcardRules(loss.paths)
+    .map((isWildcard) => generalize(loss.paths, isWildcard))
+    .filter((paths) => paths.length < loss.paths.length && fitsHeader(JSON.stringify(paths)));
+  return candidates.sort((a, b) => a.length - b.length).find(isExact) ?? loss.paths;
+}
+
+/** Returns the rules to try, the narrowest first: one depth, the indexes but the last key, all indexes, all keys. */
+function wildcardRules(paths: readonly Path[]): WildcardRule[] {
+  const length = paths.reduce((longest, path) => Math.max(longest, path.length), 0);
+  const depths = Array(Math.min(length, WILDCARD_DEPTHS_MAX)).keys();
+  return [
+    ...Array.from(
+      depths,
+      (only): WildcardRule =>
+        (_, depth) =>
+          depth === only,
+    ),
+    (path, depth) => typeof path[depth] === 'number' && depth < path.length - 1,
+    (path, depth) => typeof path[depth] === 'number',
+    () => true,
+  ];
+}
+
+function generalize(paths: readonly Path[], isWildcard: WildcardRule): Path[] {
+  const generalized = paths.map((path) => path.map((key, depth) => (isWildcard(path, depth) ? null : key)));
+  return [...new Map(generalized.map((path) => [JSON.stringify(path), path])).values()];
+}
+
+/** Whether decoding changes or guards `part` if a path of the change matches it. */
+function appliesTo({ was }: Change, part: unknown): boolean {
+  if (was === undefined) return isDecodedContainer(part);
+  return was === 'bigint' ? Number.isInteger(part) : part === null && Object.hasOwn(PRIMITIVES, was);
 }
 
 /**
@@ -189,8 +232,8 @@ export function restorePrimitives(value: unknown, losses: readonly Loss[]): unkn
   for (const { paths, was } of losses) {
     if (was === undefined) continue;
     visitAll(root, paths, (holder, key) => {
-      if (was === 'bigint' && Number.isInteger(holder[key])) holder[key] = BigInt(String(holder[key]));
-      else if (holder[key] === null && Object.hasOwn(PRIMITIVES, was)) holder[key] = PRIMITIVES[was];
+      if (!appliesTo({ was }, holder[key])) return;
+      holder[key] = was === 'bigint' ? BigInt(String(holder[key])) : PRIMITIVES[was];
     });
   }
   return root.value;

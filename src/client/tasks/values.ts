@@ -1,7 +1,7 @@
 // Encodes, decodes and validates the JSON values of tasks.
 import { stringifyExactly, withExactIntegers } from '../json.ts';
-import { lossChecker } from '../json-loss.ts';
-import { LossCollector, plainCopyOf } from './lost-fields.ts';
+import { lossChecker, type Replacer } from '../json-loss.ts';
+import { fitsHeader, LossCollector, plainCopyOf } from './lost-fields.ts';
 import type { TaskSchema } from './types.ts';
 
 /** The header of a job that describes what JSON has removed from its input. */
@@ -16,12 +16,19 @@ export interface EncodedValue {
 
 /** The caller can still correct an input, so a part that JSON would empty is refused. @throws TypeError */
 export function encodeInput(what: string, value: unknown): EncodedValue {
-  return encodeWith(what, value, (losses) => JSON.stringify(value, losses.replacer(lossChecker())));
+  return encodeForHeader(what, value, lossChecker());
 }
 
 /** The step has already had its effect, so anything that JSON can encode is accepted. @throws TypeError */
 export function encodeStepValue(what: string, value: unknown): EncodedValue {
   return encodeWith(what, value, (losses) => stringifyExactly(value, losses.replacer()));
+}
+
+/** Encodes a value whose description is stored in a header, and therefore has a size limit. */
+function encodeForHeader(what: string, value: unknown, check: Replacer): EncodedValue {
+  const encoded = encodeWith(what, value, (losses) => JSON.stringify(value, losses.replacer(check)));
+  if (encoded.lost === null || fitsHeader(encoded.lost)) return encoded;
+  throw new TypeError(`${what} must be JSON: JSON removes too many different fields from it; use plain data`);
 }
 
 function encodeWith(
@@ -33,7 +40,8 @@ function encodeWith(
     const plain = plainCopyOf(value);
     if (plain !== undefined) return { json: JSON.stringify(plain), lost: null };
     const losses = new LossCollector();
-    return { json: stringify(losses), lost: losses.describe() };
+    const json = stringify(losses);
+    return { json, lost: losses.describe(json) };
   } catch (error) {
     throw new TypeError(`${what} must be JSON: ${(error as Error).message}`);
   }
@@ -41,7 +49,7 @@ function encodeWith(
 
 /** `onEmptied` gets the kind of each object that JSON turns into `{}`. @throws TypeError for any other loss. */
 export function encodeOutput(what: string, value: unknown, onEmptied: (kind: string) => void): EncodedValue {
-  return encodeWith(what, value, (losses) => JSON.stringify(value, losses.replacer(lossChecker(onEmptied))));
+  return encodeForHeader(what, value, lossChecker(onEmptied));
 }
 
 /** Returns undefined for an absent or empty text. @throws SyntaxError */

@@ -1,5 +1,5 @@
 // The guards on what JSON removes from a step's value or an input. These tests need no server.
-import { inspect } from 'node:util';
+import { inspect, isDeepStrictEqual } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Queue } from '../../../src/client/client.ts';
@@ -96,6 +96,37 @@ test('an input has the same guards, also if it has too many instances to list', 
     const ignored = await run((input, job) => [input[0].cents, job.headers], orders);
     assert.equal([ignored.result, ignored.headers], [[250, {}], {}]);
   }
+});
+
+/** The paths of this many parts exceed the size limit of a description. */
+const many = (partAt: (index: number) => unknown) => Array.from({ length: 5_000 }, (_, i) => partAt(i));
+
+test('a step with too many changed parts to list keeps the parts next to them', async () => {
+  const values = [
+    many((i) => [BigInt(i), 3]),
+    [...many(() => [Number.NaN]), [null], [Number.POSITIVE_INFINITY]],
+  ];
+  for (const value of values) {
+    const { result } = await run(async (_, job) =>
+      isDeepStrictEqual(await job.step('s', () => value), value),
+    );
+    assert.is(result, true, inspect(value.at(-1)));
+  }
+});
+
+test('a plain object among too many errors to list gets no guard and is not an error', async () => {
+  const { result } = await run(async (_, job) => {
+    const parts = await job.step('read', () => [...many(() => [new Error('x')]), [{}]]);
+    return [parts[0][0] instanceof Error, parts.at(-1)[0] instanceof Error, typeof parts.at(-1)[0].message];
+  });
+  assert.equal(result, [true, false, 'undefined']);
+});
+
+test('an input with too many changed parts to list keeps its nulls, or is refused', async () => {
+  const rows = many(() => [undefined, null]);
+  assert.is((await run((input) => isDeepStrictEqual(input, rows), rows)).result, true);
+  const irregular = [...rows, [null, null]];
+  assert.match(await run(() => 1, irregular).catch(String), /TypeError.*too many different fields/);
 });
 
 test('only what a schema converts back is no loss', async () => {

@@ -18,7 +18,8 @@ from .._core.records import encode_json
 LossPath = tuple[str | int | None, ...]  # None stands for every member of its container
 OnUse = Callable[[str], BaseException]  # gets the name of what was lost, and returns the error to raise
 
-_DESCRIPTION_SIZE_MAX = 32 << 10  # a longer description uses wildcards, so that it fits into a header
+_DESCRIPTION_SIZE_MAX = 32 << 10  # a longer description uses exact wildcards, so that it fits into a header
+_WILDCARD_DEPTHS_MAX = 6  # a single wildcard is tried at this many depths; each attempt copies all paths
 _CONVERTED_KEY = r"-?[0-9][0-9.e+-]*|true|false|null"
 _PLAIN_TYPES = (str, int, float, bool, type(None))
 
@@ -209,6 +210,14 @@ def _text_of(key: object) -> str:
     return json.dumps(key) if key is None or isinstance(key, (int, float)) else str(key)
 
 
+def describe_for_header(value: object, data: bytes, omitted: Sequence[LossPath] = ()) -> bytes | None:
+    """Like `describe_losses`, but raises TypeError if the description does not fit into a header."""
+    description = describe_losses(value, data, omitted)
+    if description is not None and len(description) > _DESCRIPTION_SIZE_MAX:
+        raise TypeError("JSON changes too many different parts of the input; use plain data with string keys")
+    return description
+
+
 def describe_losses(value: object, data: bytes, omitted: Sequence[LossPath] = ()) -> bytes | None:
     """Returns None if `data`, the JSON of the value, has lost nothing. Plain data is not traversed."""
     converted: list[LossPath] = []
@@ -224,16 +233,11 @@ def describe_losses(value: object, data: bytes, omitted: Sequence[LossPath] = ()
         ]
     if not converted and not omitted:
         return None
-    for wildcards in ((), (int,), (int, str)):  # the last leaves one path for each depth
-        losses = [
-            {"paths": list(dict.fromkeys(_generalized(path, wildcards) for path in paths)), kind: True}
-            for kind, paths in (("keys", converted), ("omitted", omitted))
-            if paths
-        ]
-        description = encode_json(losses)
-        if len(description) <= _DESCRIPTION_SIZE_MAX:
-            break
-    return description
+    losses = [(kind, paths) for kind, paths in (("keys", converted), ("omitted", omitted)) if paths]
+    description = encode_json([{"paths": paths, kind: True} for kind, paths in losses])
+    if len(description) <= _DESCRIPTION_SIZE_MAX:
+        return description
+    return encode_json([{"paths": _fewest_paths(value, kind, paths), kind: True} for kind, paths in losses])
 
 
 def _may_have_converted_key(data: bytes) -> bool:
@@ -244,8 +248,44 @@ def _may_have_converted_key(data: bytes) -> bool:
     )
 
 
-def _generalized(path: LossPath, wildcards: tuple[type, ...]) -> LossPath:
-    return tuple(None if isinstance(name, wildcards) else name for name in path)
+def _fewest_paths(value: object, kind: str, paths: Sequence[LossPath]) -> Sequence[LossPath]:
+    """Shortens the paths of a loss with wildcards, unless other parts of the value would then get a guard."""
+    own_paths = {tuple(map(str, path)) for path in paths}
+
+    def matches_other(part: Any, path: LossPath, passed: tuple[str, ...] = ()) -> bool:
+        if len(passed) == len(path):
+            return passed not in own_paths and (kind == "omitted" or _has_convertible_key(part))
+        members = _members_named(part, path[len(passed)])
+        return any(matches_other(member, path, (*passed, _text_of(name))) for name, member in members)
+
+    for candidate in sorted(_generalizations(paths), key=len):
+        is_useful = len(candidate) < len(paths) and len(encode_json(candidate)) <= _DESCRIPTION_SIZE_MAX
+        if is_useful and not any(matches_other(value, path) for path in candidate):
+            return candidate
+    return paths
+
+
+def _has_convertible_key(part: Any) -> bool:
+    """Any object may be a dict after decoding, and its keys are guarded by their text."""
+    return any(isinstance(name, str) and re.fullmatch(_CONVERTED_KEY, name) for name, _ in members_of(part))
+
+
+def _generalizations(paths: Sequence[LossPath]) -> Iterator[list[LossPath]]:
+    """Yields the narrowest first: one depth, the indexes but the last key, all indexes, all keys."""
+
+    def generalized(is_wildcard: Callable[[LossPath, int], bool]) -> list[LossPath]:
+        each = (
+            tuple(None if is_wildcard(path, i) else name for i, name in enumerate(path)) for path in paths
+        )
+        return list(dict.fromkeys(each))
+
+    def at_depth(only: int) -> list[LossPath]:
+        return generalized(lambda _, depth: depth == only)
+
+    yield from map(at_depth, range(min(max(map(len, paths)), _WILDCARD_DEPTHS_MAX)))
+    yield generalized(lambda path, depth: isinstance(path[depth], int) and depth < len(path) - 1)
+    yield generalized(lambda path, depth: isinstance(path[depth], int))
+    yield generalized(lambda *_: True)
 
 
 def guard_losses(value: Any, losses: list[Any], on_use: OnUse, guards_iteration: bool = True) -> Any:

@@ -19,7 +19,7 @@ from .._core.records import encode_json
 from .._core.results import missing_result
 from .._work.dispatcher import Warn
 from .format import EncodedInput, decode_json
-from .guards import LossPath, describe_losses
+from .guards import LossPath, describe_for_header
 from .losses import find_losses, omitted_paths
 
 NO_INPUT: Any = object()
@@ -200,4 +200,4 @@ def encode_task_input(
         raise kind(f"the input of the task {task!r} must be JSON: {error}") from None
     restored = decode and decode(data)
     omitted = omitted_paths(value, restored) if omissions else ()
-    return EncodedInput(data, describe_losses(value, data or b"", omitted))
+    return EncodedInput(data, describe_for_header(value, data or b"", omitted))

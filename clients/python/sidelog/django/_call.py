@@ -15,7 +15,7 @@ from django.utils.json import normalize_json
 from .._core.records import Record, encode_json
 from .._core.wire import unix_ms_of
 from .._tasks.format import decode_json, header_text
-from .._tasks.guards import describe_losses, with_original_keys
+from .._tasks.guards import describe_for_header, with_original_keys
 
 HOLD = timedelta(hours=1)  # how long a job waits for the end of its transaction
 _SCALAR_TYPES = frozenset({str, int, float, bool, type(None)})
@@ -120,7 +120,7 @@ def encode_arguments(args: Any, kwargs: Any) -> dict[str, Any]:
     """Returns the fields `args`, `kwargs` and `lost` of a call."""
     arguments = normalized({"args": args, "kwargs": kwargs})
     data = encode_json(arguments)
-    lost = describe_losses(arguments, data)
+    lost = describe_for_header(arguments, data)
     return {**json.loads(data), "lost": lost and lost.decode()}
 
 

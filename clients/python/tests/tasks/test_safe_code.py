@@ -169,6 +169,17 @@ def test_an_input_with_too_many_dicts_to_list_is_guarded():
     assert "'9999.7'" in run(lambda carts: carts[-1].get(7), [PRICES] * 10_000).error
 
 
+def test_string_keys_next_to_too_many_dicts_to_list_get_no_guard():
+    assert run(lambda rows: dict(rows[-1][1]), [[PRICES, {"7": 1}]] * 5_000).result == {"7": 1}
+
+
+def test_an_irregular_input_with_too_many_dicts_to_list_is_refused_but_a_step_stores_it():
+    rows = [[PRICES]] * 5_000 + [[{"7": 1}]]
+    with pytest.raises(TypeError, match="too many different parts"):
+        run(len, rows)
+    assert run(lambda _, job: dict(job.step("read", lambda: rows)[-1][0]), 0).result == {"7": 1}
+
+
 def test_a_field_that_a_typescript_input_has_lost_is_guarded(queue):
     task = queue.task(lambda order: order.get("total"), name="t")
     descriptions = ['[{"paths":[[]],"fields":["total"]}]', "[7]"]
