@@ -2,7 +2,11 @@
 // against this server, and with this build's against the release's server.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, freeAddress, serve } from '../support/sidecar.ts';
+import { JobError } from '../../src/client/client.ts';
+import { ask, drained, Receiver } from '../features/forwards/http/support.ts';
+import { TestCluster, transferLeader } from '../support/cluster.ts';
+import { endAll, freeAddress, serve, until } from '../support/sidecar.ts';
+import { hasTerminal, onTerminal } from '../support/terminal.ts';
 import { checkContents, checkTrash, writeContents } from './contents.ts';
 import { current, testEachRelease, withClient } from './release.ts';
 
@@ -68,5 +72,75 @@ testEachRelease(test, 'what was written for it runs with this build, against its
   await application(current, address);
   await script(current, address);
 });
+
+/** Gives the group `mail` two dead and two waiting jobs. The forward of `orders` gets four dead letters. */
+async function addDeadLetters(client, server): Promise<void> {
+  const records = [{ value: 'a' }, { value: 'b' }];
+  const die = (): never => {
+    throw new JobError('failed', { action: 'dead' });
+  };
+  await client.groups.create('orders', 'mail');
+  await client.produce('orders', records);
+  await client.work('orders', 'mail', die, { untilEmpty: true, onError() {} });
+  await until(async () => (await client.groups.describe('orders', 'mail')).deadWaiting === 2);
+  await client.produce('orders', records);
+  await drained(server, 'orders');
+}
+
+const BULK_DELETIONS = [
+  'group purge orders mail',
+  'group discard-dead orders mail',
+  'forward discard-dead orders --all',
+];
+const REFUSED_BOUND = /nothing was changed.*runs release 0\.10.*--yes/;
+
+async function checkBoundsRefused(node): Promise<void> {
+  await node.ask(async ({ groups, forwards }) => {
+    for (const send of [
+      () => groups.purge('orders', 'mail', { before: 3 }),
+      () => groups.discardDead('orders', 'mail', { deathsSeen: 1 }),
+      () => groups.retryDead('orders', 'mail', { deathsSeen: 1 }),
+      () => forwards.discardDead('orders', 'all', { before: 1 }),
+    ])
+      assert.match(await send().then(JSON.stringify, String), REFUSED_BOUND, `${node.name}: ${send}`);
+  });
+}
+
+testEachRelease(
+  test,
+  'its leader refuses a bulk change with a bound, also through a node of this build, and accepts one without',
+  async (release) => {
+    const receiver = await Receiver.start();
+    receiver.refuseWith(400, 'refused');
+    const args = () => ['--forward', `orders=${receiver.url}/_bulk`];
+    const cluster = await TestCluster.start(3, { program: release.program, args });
+    const [leader, , relay] = cluster.nodes;
+    await relay.end();
+    relay.options = {};
+    await relay.start();
+    await relay.ask(async (client) => {
+      await transferLeader(client, 'orders', leader.name);
+      await addDeadLetters(client, leader.server);
+    });
+
+    for (const node of [leader, relay]) await checkBoundsRefused(node);
+    for (const [path, body] of [
+      ['/v1/logs/orders/groups/mail/discard-dead?deathsSeen=1', '{}'],
+      ['/v1/forwards/orders/discard-dead', '{"letters":"all","before":1}'],
+      ['/v1/forwards/orders/retry-dead', '{"before":1}'],
+    ])
+      assert.match((await ask(relay.server, 'POST', path, body)).text, REFUSED_BOUND);
+
+    const counts = [];
+    for (const line of BULK_DELETIONS) {
+      const words = [...line.split(' '), '--to', leader.address];
+      if (hasTerminal) assert.match((await onTerminal(words, 'y\n')).screen, REFUSED_BOUND);
+      const { canceled, discarded, letters } = JSON.parse(await current.command([...words, '--yes']));
+      counts.push(letters ?? discarded ?? canceled);
+    }
+    assert.equal(counts, [2, 2, 4]);
+  },
+  (release) => release.version === '0.10.0',
+);
 
 test.run();

@@ -40,7 +40,7 @@ function discardDead(input: CommandInput): Promise<number> {
     if (count > 0)
       await confirm(values, `${counted(count, 'dead letter')} of group "${group}" can then never be retried`);
     // More jobs may die during the prompt.
-    const options = { limit: count, deathsSeen: dead + lost };
+    const options = { limit: count, deathsSeen: values.yes === true ? undefined : dead + lost };
     const result =
       count > 0 ? await client.groups.discardDead(log, group, options) : { discarded: 0, left: 0 };
     const sentences = [`Discarded ${counted(result.discarded, 'dead letter')}.`];

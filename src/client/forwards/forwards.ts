@@ -15,6 +15,7 @@ import {
 } from '../../wire/forwards/forward-control.ts';
 import { LATER_STATISTICS } from '../../wire/forwards/forward-states.ts';
 import { NONE } from '../../wire/limits.ts';
+import { explainRefusedBound } from '../../wire/operations/bounds.ts';
 import { FORWARD_CONTROL } from '../../wire/operations/forwards.ts';
 import { refused } from '../../wire/record.ts';
 import type { ClientContext } from '../call.ts';
@@ -177,8 +178,8 @@ export class Forwards {
     options?: { before?: number | undefined },
   ): Promise<ForwardLetterResult> {
     checkName('name', name);
-    const { before = NONE } = checkOptions('options', options, { before: whole(0, Number.MAX_SAFE_INTEGER) });
-    if (letters === 'all') return this.#ask(ForwardAction.DISCARD_ALL_DEAD, name, before);
+    const { before } = checkOptions('options', options, { before: whole(0, Number.MAX_SAFE_INTEGER) });
+    if (letters === 'all') return this.#ask(ForwardAction.DISCARD_ALL_DEAD, name, NONE, { before });
     checkLetters('letters', letters);
     return this.#ask(ForwardAction.DISCARD_DEAD, name, NONE, { letters });
   }
@@ -187,13 +188,19 @@ export class Forwards {
     action: ForwardAction,
     forward: string,
     offset = NONE,
-    { waitMs = 0, letters, limit }: ForwardRetryOptions & { waitMs?: number } = {},
+    {
+      waitMs = 0,
+      letters,
+      limit,
+      before,
+    }: ForwardRetryOptions & { waitMs?: number; before?: number | undefined } = {},
   ): Promise<T> {
     const timeoutMs = Math.min(waitMs, FORWARD_WAIT_MS_MAX);
     const options = { timeoutMs: this.#context.requestTimeoutMs + timeoutMs };
-    const request = { action, forward, offset, timeoutMs, letters: letters && [...letters], limit };
+    const request = { action, forward, offset, timeoutMs, letters: letters && [...letters], limit, before };
     try {
-      const { json } = await invoke(this.#context, FORWARD_CONTROL, request, options);
+      const pending = invoke(this.#context, FORWARD_CONTROL, request, options);
+      const { json } = await explainRefusedBound('before', before, pending);
       return JSON.parse(json.toString(), revive);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;

@@ -5,6 +5,7 @@ import { asCreateGroup } from '../../wire/groups/group-settings.ts';
 import * as wire from '../../wire/groups/groups.ts';
 import * as jobs from '../../wire/groups/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
+import { explainRefusedBound } from '../../wire/operations/bounds.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import { checkNumber } from '../../wire/record.ts';
 import type { ClientContext } from '../call.ts';
@@ -110,7 +111,8 @@ export class GroupAdmin {
     options?: { before?: number | undefined },
   ): Promise<{ canceled: number }> {
     const { before } = checkOptions('options', options, PURGE);
-    return invoke(this.#context, ops.PURGE_GROUP, { ...this.#names(log, group), before });
+    const fields = { ...this.#names(log, group), before };
+    return explainRefusedBound('before', before, invoke(this.#context, ops.PURGE_GROUP, fields));
   }
 
   /** Retries waiting dead letters, oldest first, with a fresh set of attempts. */
@@ -120,11 +122,8 @@ export class GroupAdmin {
     options?: types.DeadLetterOptions,
   ): Promise<types.RetryDeadResult> {
     const { limit = 0, deathsSeen } = checkOptions('options', options, RETRY_DEAD);
-    return invoke(this.#context, ops.RETRY_DEAD, {
-      ...this.#names(log, group),
-      maxRecords: limit,
-      deathsSeen,
-    });
+    const fields = { ...this.#names(log, group), maxRecords: limit, deathsSeen };
+    return explainRefusedBound('deathsSeen', deathsSeen, invoke(this.#context, ops.RETRY_DEAD, fields));
   }
 
   /** Discards waiting dead letters, oldest first. They stay in the dead-letter log but cannot be retried. */
@@ -134,11 +133,8 @@ export class GroupAdmin {
     options?: types.DeadLetterOptions,
   ): Promise<types.DiscardDeadResult> {
     const { limit = 0, deathsSeen } = checkOptions('options', options, RETRY_DEAD);
-    return invoke(this.#context, ops.DISCARD_DEAD, {
-      ...this.#names(log, group),
-      maxRecords: limit,
-      deathsSeen,
-    });
+    const fields = { ...this.#names(log, group), maxRecords: limit, deathsSeen };
+    return explainRefusedBound('deathsSeen', deathsSeen, invoke(this.#context, ops.DISCARD_DEAD, fields));
   }
 
   /**

@@ -5,6 +5,7 @@ import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { LETTERS_LISTED_MAX, orphanOf } from '../../wire/forwards/forward-control.ts';
 import { NONE } from '../../wire/limits.ts';
+import { explainRefusedBound } from '../../wire/operations/bounds.ts';
 import { Op } from '../../wire/ops.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import type { Identity } from '../../wire/session/ports.ts';
@@ -260,7 +261,8 @@ export class Forwards implements ForwardControl {
     const log = await this.#logOf(identity, forward, Op.CHANGE_FORWARD_LETTERS);
     permissions.checkChange(identity, Op.CHANGE_FORWARD_LETTERS, log, forward);
     const request = { log, forward, change, limit, letters: [...letters], before };
-    const { forwards, counts } = await askLeader(service, identity, CHANGE_FORWARD_LETTERS, request);
+    const pending = askLeader(service, identity, CHANGE_FORWARD_LETTERS, request);
+    const { forwards, counts } = await explainRefusedBound('before', before, pending);
     return { ...permissions.shown(identity, named(forwards, forward)), ...counts! };
   }
 

@@ -71,7 +71,7 @@ export const changeLettersRequest = layout(
   },
   {
     /** RETRY_ALL and DISCARD_ALL leave the dead letters of the records from this offset on. */
-    before: tlv(1, false, u64),
+    before: tlv(1, true, u64),
   },
 );
 export type ChangeLettersRequest = Values<typeof changeLettersRequest>;

@@ -2,6 +2,7 @@
 // dead letters.
 import { descriptionOf, summaryOf } from '../../wire/groups/described-groups.ts';
 import { U32_MAX } from '../../wire/limits.ts';
+import { explainRefusedBound } from '../../wire/operations/bounds.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import type { FieldsOf, Operation } from '../../wire/operation.ts';
 import { answer, answerJson } from '../answer.ts';
@@ -76,7 +77,11 @@ async function changeDead(call: Call, op: Operation<FieldsOf<typeof ops.RETRY_DE
   const { limit = 0, logUid, deathsSeen } = queryOf(call, DEAD_QUERY);
   await refuseOptionsInBody(call);
   const fields = { log, logUid, group: groupOf(call), maxRecords: limit, deathsSeen };
-  answerJson(call.response, 200, await logs.invoke(op, fields));
+  answerJson(
+    call.response,
+    200,
+    await explainRefusedBound('deathsSeen', deathsSeen, logs.invoke(op, fields)),
+  );
 }
 
 async function purge(call: Call): Promise<void> {

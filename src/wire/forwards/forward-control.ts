@@ -22,6 +22,7 @@ export const ForwardAction = {
   /** Retries the dead letters in `letters`, or all if it is absent. `limit` selects only the oldest. */
   RETRY_DEAD: 12,
   DISCARD_DEAD: 13,
+  /** Keeps the dead letters of the records from the offset `before` on. */
   DISCARD_ALL_DEAD: 14,
   DISMISS: 15,
 } as const;
@@ -38,10 +39,10 @@ const letters = checked(listOf(u64), ({ length }) =>
   length <= LETTERS_NAMED_MAX ? null : { limit: LETTERS_NAMED_MAX },
 );
 
-/** `forward` is '' for LIST. A server that does not know the TLVs also rejects the actions that use them. */
+/** `forward` is '' for LIST. A server that does not know the first two TLVs also rejects the actions that use them. */
 export const forwardControlRequest = layout(
   { action: u8, forward: str, offset: u64OrNone, timeoutMs: u32 },
-  { letters: tlv(1, false, letters), limit: tlv(2, false, u64) },
+  { letters: tlv(1, false, letters), limit: tlv(2, false, u64), before: tlv(3, true, u64) },
 );
 export type ForwardControlRequest = Values<typeof forwardControlRequest>;
 

@@ -543,7 +543,7 @@ export const retryDeadRequest = layout(
   {
     logUid: logUidTlv,
     /** Private: the group's `dead` plus `lost` when the caller counted the dead jobs. Later ones are left alone. */
-    deathsSeen: tlv(0x70, false, u64),
+    deathsSeen: tlv(0x70, true, u64),
   },
 );
 

@@ -244,7 +244,7 @@ export const purgeGroupRequest = layout(
   {
     logUid: logUidTlv,
     /** Private: only the jobs below this offset are canceled. */
-    before: tlv(0x70, false, u64),
+    before: tlv(0x70, true, u64),
   },
 );
 export const purgeGroupResponse = answer({ canceled: u64 });

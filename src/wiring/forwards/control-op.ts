@@ -49,7 +49,7 @@ export function controlHandlers(control: ForwardControl): Handlers {
 async function carryOut(
   control: ForwardControl,
   { session }: Client,
-  { action, forward, offset: given, timeoutMs, letters, limit }: ForwardControlRequest,
+  { action, forward, offset: given, timeoutMs, letters, limit, before }: ForwardControlRequest,
 ): Promise<unknown> {
   const { identity } = session;
   if (action === ForwardAction.LIST) return control.list(identity);
@@ -88,7 +88,7 @@ async function carryOut(
     case ForwardAction.DISCARD_DEAD:
       return control.discardDead(identity, forward, letters ?? []);
     case ForwardAction.DISCARD_ALL_DEAD:
-      return control.discardDead(identity, forward, 'all', offset);
+      return control.discardDead(identity, forward, 'all', before);
     default:
       throw invalid('action');
   }
