@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { walkBatches } from '../../src/client/batches.ts';
-import { DeadLetterWriter } from '../../src/features/dead-letters/writer.ts';
+import { DeadLetterWriter, LetterTooLargeError } from '../../src/features/dead-letters/writer.ts';
 import { SERVER_IDENTITY } from '../../src/serve/permissions/policy.ts';
 import { splitDeadHeaders } from '../../src/wire/dead-letter.ts';
 import { World } from './support.ts';
@@ -14,10 +14,11 @@ function writerOf(world, source = 'default', logs = world.service.open(SERVER_ID
   return new DeadLetterWriter(logs, 'dead', { log: source, kind: 'group', name: 'mail' }, BATCH_BYTES);
 }
 
-/** Record 13 is too large for a letter. */
+/** Record 13 is unreadable, and record 14 is too large for a dead letter. */
 function dying(first, offsets, more = {}) {
   const load = async (at) => {
-    const value = offsets[at] === 13 ? Buffer.alloc(BATCH_BYTES + 4_096) : `job ${offsets[at]}`;
+    if (offsets[at] === 13) return { offset: 13, record: null, details: { lost: 'damaged' } };
+    const value = offsets[at] === 14 ? Buffer.alloc(BATCH_BYTES + 4_096) : `job ${offsets[at]}`;
     return {
       offset: offsets[at],
       record: { value, headers: [['dead-offset', 'own']] },
@@ -70,6 +71,13 @@ test('letters that were written below active version 9 are found after the upgra
   assert.equal(await letters(world), ['20 whole', '13 lost']);
 });
 
+test('a write ends before a record that does not fit, and the next write fails', async () => {
+  const world = await World.start();
+  assert.equal(await settled(world, writerOf(world).write(dying(0, [20, 14, 5]))), { count: 1, lost: 0 });
+  assert.is((await settled(world, writerOf(world).write(dying(1, [14, 5])))).offset, 14);
+  assert.equal(await letters(world), ['20 whole']);
+});
+
 test('a cursor of an earlier group, or of a history that was lost, makes no letter pass for written', async () => {
   const world = await World.start();
   await settled(world, writerOf(world).write(dying(0, [1])));
@@ -96,7 +104,7 @@ test('a dead-letter log has one source, and reading it takes the permission to c
   assert.is((await (await world.connect()).fetch('dead')).code, 'OK');
 });
 
-test('a limit that the dead-letter log had earlier makes no stub of a later letter', async () => {
+test('a limit that the dead-letter log had earlier does not apply to the next attempt', async () => {
   let world = await World.start({ maxBatchBytes: BATCH_BYTES });
   const logs = {
     create: (...args) => open().create(...args),
@@ -106,10 +114,10 @@ test('a limit that the dead-letter log had earlier makes no stub of a later lett
   const source = { log: 'default', kind: 'group', name: 'mail' };
   const writer = new DeadLetterWriter(logs, 'dead', source, 2 * BATCH_BYTES);
   await settled(world, writer.prepare());
-  await settled(world, writer.write(dying(0, [13])));
+  assert.instance(await settled(world, writer.write(dying(0, [14]))), LetterTooLargeError);
   world = await world.restart({ maxBatchBytes: 2 * BATCH_BYTES });
-  await settled(world, writer.write(dying(1, [13])));
-  assert.equal(await letters(world), ['13 lost', '13 whole']);
+  await settled(world, writer.write(dying(0, [14])));
+  assert.equal(await letters(world), ['14 whole']);
 });
 
 test.run();

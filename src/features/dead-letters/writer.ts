@@ -5,12 +5,15 @@
 // Invariant: a dead letter counts as written only if the cursor's check identifies that exact dead letter. If
 // in doubt, such as after a recovery that lost entries, the writer writes it again: a duplicate is better
 // than a loss.
+//
+// Invariant: the dead letter of a readable record contains that record, because the source may delete the
+// original after the write. If the record does not fit, the write fails and the source keeps the record.
 import { sha256 } from '@noble/hashes/sha2.js';
 import { BatchBuilder } from '../../wire/batch.ts';
 import { deadLetterRecord, letterSizeMax, SHARING_CHECK, sizeAlone } from '../../wire/dead-letter.ts';
 import type { DeadLetter, DeadLetterSource } from '../../wire/dead-letter.ts';
 import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../wire/errors.ts';
-import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
+import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX, NONE } from '../../wire/limits.ts';
 import { SERVER_ORIGIN_PREFIX } from '../../wire/forwards/origin.ts';
 import { DEFAULT_SETTINGS, type Logs } from '../../wire/session/logs.ts';
 import { shortened } from '../../wire/shortened.ts';
@@ -48,6 +51,22 @@ export interface Written {
   readonly lost: number;
 }
 
+/** The first dying record does not fit into a dead letter. The writer has written nothing. */
+export class LetterTooLargeError extends ProtocolError {
+  /** The offset of the record in the source log. */
+  readonly offset: number;
+
+  /** `size` is Infinity if no batch can hold the dead letter. */
+  constructor(offset: number, size: number, sizeMax: number) {
+    const problem =
+      size > BATCH_SIZE_MAX
+        ? 'has too many headers or bytes for a dead letter'
+        : `needs a dead letter of ${size} bytes, but the limit is ${sizeMax}: raise --max-batch on every node`;
+    super(ErrorCode.BATCH_TOO_LARGE, { message: `the record at offset ${offset} ${problem}` });
+    this.offset = offset;
+  }
+}
+
 export const LETTERS_AT_ONCE = 256;
 
 const CHECK_SIZE = 16;
@@ -58,9 +77,7 @@ export class DeadLetterWriter {
   readonly #log: string;
   readonly #source: DeadLetterSource;
   readonly #ownBatchBytesMax: number;
-  /**
-   * Lowered if the dead-letter log's leader has a smaller batch limit, and reset after a successful write.
-   */
+  /** Lowered if the dead-letter log's leader has a smaller batch limit. */
   #letterSizeMax: number;
 
   /** `logs` must have been opened as SERVER_IDENTITY. */
@@ -99,14 +116,23 @@ export class DeadLetterWriter {
 
   /**
    * Writes some of the dead letters, or finds that they are already written. The caller must commit their
-   * removal before the next call. Rejects with ProtocolError, after which the call is safe to retry.
+   * removal before the next call. Rejects with ProtocolError, such as LetterTooLargeError, after which the call
+   * is safe to retry.
    */
   async write(dying: Dying): Promise<Written> {
-    const written = await this.#write(dying);
-    // Reset the size limit, because the dead-letter log's leader may accept more by the next write. A dead
-    // letter above the limit permanently loses its record.
+    try {
+      const written = await this.#write(dying);
+      this.#resetLimit();
+      return written;
+    } catch (error) {
+      if (error instanceof LetterTooLargeError) this.#resetLimit();
+      throw error;
+    }
+  }
+
+  /** The dead-letter log's leader may accept more by the next write. */
+  #resetLimit(): void {
     this.#letterSizeMax = letterSizeMax(this.#ownBatchBytesMax);
-    return written;
   }
 
   async #write(dying: Dying): Promise<Written> {
@@ -147,9 +173,13 @@ export class DeadLetterWriter {
     }
     // A check that was stored below active version 9 does not cover the number of stubs.
     if (!check.equals(checkOf(dying, count, null))) return null;
-    // This is an estimate, because a record may have been trimmed since its dead letter was written.
+    // This is an estimate, because a record may have been trimmed since its dead letter was written. The
+    // releases that stored such a check also wrote a stub for a record that did not fit.
     let lost = 0;
-    for (let at = 0; at < count; at++) lost += Number((await this.#load(dying, at)).isStub);
+    for (let at = 0; at < count; at++) {
+      const { isStub, size } = await this.#load(dying, at);
+      lost += Number(isStub || size > this.#letterSizeMax);
+    }
     return lost;
   }
 
@@ -160,6 +190,8 @@ export class DeadLetterWriter {
     for (let at = 0; at < Math.min(dying.offsets.length, LETTERS_AT_ONCE); at++) {
       const { record, size, isStub } = await this.#load(dying, at);
       if (at > 0 && builder.size + size - BATCH_HEADER_SIZE > batchSizeMax) break;
+      if (size > this.#letterSizeMax)
+        throw new LetterTooLargeError(dying.offsets[at]!, size, this.#letterSizeMax);
       builder.add(record);
       lost += Number(isStub);
     }
@@ -177,15 +209,14 @@ export class DeadLetterWriter {
     return { count, lost };
   }
 
+  /** Shortens the error text if that makes the dead letter fit. Otherwise the result exceeds the limit. */
   async #load(dying: Dying, at: number): Promise<Loaded> {
     const letter = await dying.load(at);
     const whole = this.#loaded(letter);
     const excess = whole.size - this.#letterSizeMax;
     if (excess <= 0) return whole;
     const cut = this.#loaded(withShorterError(letter, excess));
-    if (cut.size <= this.#letterSizeMax) return cut;
-    const details = { ...letter.details, lost: 'the record and these headers do not fit into one batch' };
-    return this.#loaded({ offset: letter.offset, record: null, details });
+    return cut.size <= this.#letterSizeMax ? cut : whole;
   }
 
   #loaded(letter: DeadLetter): Loaded {

@@ -172,6 +172,7 @@ export class Jobs {
       await (modules.hasStaged ? modules.committed(deadlineMs) : modules.confirmed(deadlineMs));
       return;
     }
+    if (action === JobAction.DISCARD && (await this.#dispatcher.letters.discardTooLarge(offset))) return;
     const { state: before } = this.byState(offset);
     const mayHaveLetter = before === JobState.FINISHED || before === JobState.DYING;
     if (isOfLetter && mayHaveLetter && (await this.#changeDead(action, offset, hint))) return;

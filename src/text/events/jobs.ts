@@ -11,12 +11,13 @@ export const JOB_EVENTS: EventTable = {
     remedy: 'check the disk and "sidelog status"',
   },
   'group lost records': {
-    message: 'Unfinished jobs were trimmed, unreadable or too large for a dead letter.',
+    message:
+      'Unfinished jobs were trimmed, unreadable, or discarded because they were too large for a dead letter.',
     remedy: 'check the retention and the dead-letter log',
   },
   'dead letters not written': {
     message: 'Appending to a dead-letter log failed.',
-    remedy: 'make that log writable',
+    remedy: 'make that log writable, or raise --max-batch if a record is too large',
   },
   'results log created again': {
     message: "A group's results log was missing or empty after a recovery, so the node has set it up again.",
@@ -25,7 +26,7 @@ export const JOB_EVENTS: EventTable = {
   },
   'results not stored': {
     message: 'Appending to a result log failed.',
-    remedy: 'make that log writable',
+    remedy: 'make that log writable, or raise --max-batch if a record is too large',
   },
   'pushed job failed': {
     message: 'A request to the handler failed.',

@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { BatchBuilder } from '../../../src/wire/batch.ts';
+import { BatchBuilder, buildBatch } from '../../../src/wire/batch.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { ADMIN, Edge, Endpoint, forwardTo, numbered } from './edge.ts';
 
@@ -208,16 +208,34 @@ test('a refused record that fills a batch still gets its dead letter', async () 
   assert.equal(await edge.values('orders.dead'), ['x'.repeat(65_400)]);
 });
 
-test('a refused record that is too large for a dead letter is logged with that cause', async () => {
+test('a record that exceeds a lowered --max-batch holds the forward until its dead letter fits', async () => {
   const { edge, endpoint } = await start();
+  const large = 'x'.repeat(100_000);
   endpoint.answer = () => 503;
-  await edge.produce(['x'.repeat(100_000)]);
+  await edge.produce([large]);
   endpoint.answer = () => 413;
   await edge.crash(undefined, undefined, { maxBatchBytes: 65_536 });
+  await edge.advance(60_000, 2_000);
+  assert.equal(await edge.figures('state', 'lost', 'behind'), { state: 'held', lost: 0, behind: 1 });
+  assert.match((await edge.status()).lastError, /raise --max-batch.*skip out --discard/);
+  await edge.crash(undefined, undefined, { maxBatchBytes: 131_072 });
   await edge.advance(500);
-  const { fields } = edge.world.events.find(({ event }) => event === 'forward has lost records');
-  assert.is(fields.reason, 'refused 413, and the record is too large for a dead letter');
-  assert.match(fields.remedy, /"sidelog consume orders --from 0 --count 1".*--max-batch/);
+  assert.equal(await edge.figures('state', 'lost', 'dead'), { state: 'idle', lost: 0, dead: 1 });
+  assert.equal(await edge.values('orders.dead'), [large]);
+});
+
+test('a record with too many headers for a dead letter holds the forward until it is discarded', async () => {
+  const { edge, endpoint } = await start();
+  endpoint.answer = ([value]) => (value === 'crowded' ? 400 : 200);
+  const headers = Array.from({ length: 65_530 }, () => ['h', '']);
+  await edge.produceBatch(buildBatch([{ value: 'crowded', headers }, { value: 'next' }]));
+  await edge.advance(500);
+  assert.equal(await edge.figures('state', 'lost', 'behind'), { state: 'held', lost: 0, behind: 2 });
+  assert.match((await edge.status()).lastError, /too many headers.*skip out --discard/);
+  assert.equal(await edge.values('orders'), ['crowded', 'next']);
+  await edge.run(edge.forwards.skip(ADMIN, 'out', { discard: true }));
+  await edge.advance(500);
+  assert.equal(await edge.figures('state', 'discarded', 'sent'), { state: 'idle', discarded: 1, sent: 1 });
 });
 
 test.run();

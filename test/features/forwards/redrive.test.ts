@@ -301,4 +301,20 @@ test('listing takes read on both logs, and changing takes admin', async () => {
   );
 });
 
+test('a dead letter that is rejected again stays waiting if its replacement is too large', async () => {
+  const large = 'x'.repeat(100_000);
+  const { edge, endpoint } = await withLetters([large, 'small']);
+  await edge.crash(undefined, undefined, { maxBatchBytes: 65_536 });
+  endpoint.answer = ([value]) => (value === large ? 400 : 200);
+  await retry(edge);
+  await edge.advance(1_000);
+  assert.equal(await edge.figures('resent', 'deadWaiting'), { resent: 1, deadWaiting: 1 });
+  assert.is((await waiting(edge)).length, 1);
+  endpoint.answer = () => 200;
+  endpoint.requests = [];
+  await retry(edge);
+  await edge.advance(1_000);
+  assert.equal(endpoint.requests, [[large]]);
+});
+
 test.run();

@@ -6,6 +6,9 @@ import { chunkOf } from '../../../src/replica/records/chunk.ts';
 import { readerLags } from '../../../src/replica/read.ts';
 import { BatchBuilder, buildBatch, stampBatch } from '../../../src/wire/batch.ts';
 import { Blocked, CLAIMED_RETRIED, contentOf, GROUP_BY_KEY } from '../../../src/wire/groups/groups.ts';
+import { JobAction } from '../../../src/wire/groups/jobs.ts';
+import { NONE } from '../../../src/wire/limits.ts';
+import { CHANGE_JOB } from '../../../src/wire/operations/groups.ts';
 import { Compression, Durability } from '../../../src/wire/ops.ts';
 import { World } from '../../replica/support.ts';
 import { AGAIN, DEAD, numbered, offsetsOf, ok, replicaOf, textOf, Worker, withGroup } from './support.ts';
@@ -244,6 +247,57 @@ test('a thousand records that die at once, with long errors, all become letters'
   assert.is((await worker.show()).dead, 1_000);
   assert.is(ok(await worker.retryDead()).retried, 1_000);
   assert.equal((await worker.claim(1_000)).map(textOf), numbered(1_000));
+});
+
+test('a job that exceeds a lowered --max-batch is kept until its dead letter fits', async () => {
+  const large = 'x'.repeat(100_000);
+  const before = await withGroup({}, ['small', large, 'later']);
+  const world = await before.world.restart({ maxBatchBytes: 65_536 });
+  const worker = await Worker.of(world);
+  await worker.settle(await worker.claim(2), DEAD);
+  await world.advance(2_000);
+  const { dead, lost, dying, lowestOffset, blockedReason } = await worker.show();
+  assert.equal([dead, lost, dying, lowestOffset], [1, 0, 1, 1]);
+  assert.match(blockedReason, /offset 1.*raise --max-batch/);
+  assert.equal(offsetsOf(await worker.claim()), [2]);
+  const raised = await world.restart({ maxBatchBytes: 131_072 });
+  const back = await Worker.of(raised);
+  await raised.advance(2_000);
+  assert.equal(valuesOf(await back.letters()), ['small', large]);
+});
+
+test('a job with too many headers for a dead letter is kept until it is discarded', async () => {
+  const { world, worker } = await withGroup();
+  const headers = Array.from({ length: 65_530 }, () => ['h', '']);
+  await worker.client.produce('jobs', buildBatch([{ value: 'crowded', headers }, { value: 'next' }]));
+  await worker.settle(await worker.claim(2), DEAD);
+  const { lost, dying, lowestOffset, blockedReason } = await worker.show();
+  assert.equal([lost, dying, lowestOffset], [0, 2, 0]);
+  assert.match(blockedReason, /too many headers.*"sidelog job discard jobs mail 0"/);
+  const { op, request, response } = CHANGE_JOB;
+  const fields = { log: 'jobs', group: 'mail', letterOffset: NONE, action: JobAction.DISCARD };
+  const discard = (offset) => worker.client.call(op, request, { ...fields, offset }, response);
+  assert.is((await discard(1)).code, 'WRONG_STATE');
+  ok(await discard(0));
+  await world.advance(2_000);
+  assert.equal(valuesOf(await worker.letters()), ['null', 'next']);
+  const after = await worker.show();
+  assert.equal([after.blocked, after.lost, after.dead], [Blocked.NO, 1, 1]);
+  assert.equal(ok(await worker.retryDead()), { retried: 1, skipped: 1, left: 0 });
+});
+
+test('a record that fails in one dead-letter log after another is kept when it no longer fits', async () => {
+  const { worker: first } = await withGroup({}, ['x'.repeat(65_400)], { maxBatchBytes: 65_536 });
+  let worker = first;
+  for (let level = 1; level <= 40; level++) {
+    await worker.settle(await worker.claim(), DEAD);
+    const { lost, dying } = await worker.show();
+    assert.is(lost, 0, `at level ${level}`);
+    if (dying === 1) return;
+    worker = new Worker(first.client, { log: level === 1 ? 'jobs.mail.dead' : `level${level}` });
+    ok(await worker.create({ deadLog: `level${level + 1}` }));
+  }
+  assert.unreachable('the dead letter never exceeded the limit');
 });
 
 test.run();

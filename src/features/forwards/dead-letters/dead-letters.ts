@@ -82,29 +82,24 @@ export class DeadLetters {
     const { dying } = row;
     if (dying === null) return;
     const count = Math.min(dyingLetters(row), LETTERS_AT_ONCE);
-    let isReadable = true;
     try {
       const written = await this.#writer.write({
         series: writerSeries(position.redrive, row, 'letters', row.letters),
         first: row.letters,
         offsets: Array.from({ length: count }, (_, at) => row.position + at),
         inherited: inheritedSources(this.#replica),
-        load: async (at) => {
-          const letter = await this.#load(row, dying, at);
-          isReadable &&= letter.record !== null;
-          return letter;
-        },
+        load: (at) => this.#load(row, dying, at),
         confirm: () => position.confirm(),
       });
       stageHandoff(this.#replica, await letterHandoff(this.#ports, this.#settings));
       position.markDead(row, written.count, written.lost);
-      if (written.lost > 0 && isReadable) this.#logTooLarge(row, dying, written.lost);
-      else this.#log(row, dying, dying.reason === LOST ? dying.next - row.position : written.lost);
+      this.#log(row, dying, dying.reason === LOST ? dying.next - row.position : written.lost);
     } catch (error) {
       if (!(error instanceof ProtocolError) || !position.isLeading) throw error;
       const { name, deadLetterLog } = this.#settings;
       const problem = `the dead letter of offset ${row.position} cannot be written to ${deadLetterLog}`;
-      const remedy = `Fix that, or continue without it: "sidelog forward skip ${name} --discard"`;
+      const records = dying.next - row.position > 1 ? `the records before offset ${dying.next}` : 'it';
+      const remedy = `Fix that, or continue without ${records}: "sidelog forward skip ${name} --discard"`;
       throw new ForwardError('held', `${problem}: ${error.message}. ${remedy}`);
     }
     await position.committed();
@@ -130,21 +125,6 @@ export class DeadLetters {
       if (!(error instanceof UnreadableError)) throw error;
       return { offset, record: null, details: { ...details, lost: error.message } };
     }
-  }
-
-  #logTooLarge({ position: offset }: ForwardRow, { reason, status }: DyingRange, records: number): void {
-    const { name: forward, log, deadLetterLog } = this.#settings;
-    const givenUp = `${reason} ${status}`.trim();
-    const read = `"sidelog consume ${log} --from ${offset} --count 1"`;
-    this.#replica.context.logEvent('error', 'forward has lost records', {
-      forward,
-      log,
-      offset,
-      deadLetterLog,
-      records,
-      reason: `${givenUp}, and the record is too large for a dead letter`,
-      remedy: `save it with ${read} while the log has it; raise --max-batch so that further letters fit`,
-    });
   }
 
   #log({ position: offset }: ForwardRow, { reason, status, answer }: DyingRange, lost: number): void {

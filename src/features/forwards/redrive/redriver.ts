@@ -2,14 +2,21 @@
 // dead letters are queued, and is separate from the forward's main loop so that neither blocks the other.
 //
 // Invariants: every step starts from a committed state. A dead letter leaves the queue only when the upstream
-// has accepted it, a new dead letter has replaced it, or it has been discarded or deleted.
+// has accepted it, a new dead letter has replaced it, or it has been discarded or deleted. One that is damaged
+// or too large to replace returns to waiting.
 import type { DyingLetter, Range, RedriveState } from '../../../replica/modules/forwards/forward-redrive.ts';
 import { stageHandoff } from '../../../serve/handoffs.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
+import { LetterTooLargeError } from '../../dead-letters/writer.ts';
 import { Alarm } from '../alarm.ts';
 import { letterHandoff, letterWriter } from '../dead-letters/dead-letters.ts';
 import { DELIVERED, type Outcome } from '../http-target/http-outcome.ts';
-import { detailsOf, type OwnLetter, letterWithRecord } from '../dead-letters/letter-format.ts';
+import {
+  detailsOf,
+  type LetterOwner,
+  type OwnLetter,
+  letterWithRecord,
+} from '../dead-letters/letter-format.ts';
 import { Backoff, type Failure } from '../retries.ts';
 import type { RunnerPorts } from '../runner.ts';
 import type { SenderParts } from '../sender.ts';
@@ -196,45 +203,53 @@ export class Redriver {
     });
   }
 
-  /** Writes a new dead letter to replace one that was rejected again. */
+  /** Replaces a dead letter that was rejected again. If the new one is too large, the old one waits again. */
   async #replace(log: LetterLog, dying: DyingLetter): Promise<void> {
-    const { position, settings, replica } = this.#parts;
-    const { owner } = position;
-    const { logUid, row, state } = owner;
+    const { owner } = this.#parts.position;
     const old = await log.letterAt(dying.letter, owner);
-    if (old !== null) {
-      const number = state.replacements;
-      const stamp = { logUid, target: settings.target, series: row.series, number, replaces: old.letter };
-      // The writer uses a different name so that it gets its own cursor. The header keeps the forward's name.
-      const details = { forward: settings.name, ...detailsOf(stamp, dying) };
-      const source = { ...settings, name: `${settings.name}/replacements` };
-      const { lost } = await letterWriter(this.#ports.logs, source, replica.context.maxBatchBytes).write({
-        series: rules.writerSeries(state, row, 'replacements', number),
-        first: number,
-        offsets: [old.record.offset],
-        load: () => Promise.resolve(letterWithRecord(old.record, details, old.idempotencyKey)),
-        confirm: () => position.confirm(),
-      });
-      stageHandoff(replica, await letterHandoff(this.#ports, settings));
-      if (lost > 0) this.#logTooLarge(old);
+    let rule = rules.close;
+    try {
+      if (old !== null) await this.#writeReplacement(owner, old, dying);
+    } catch (error) {
+      if (!(error instanceof LetterTooLargeError)) throw error;
+      this.#logKept(dying, error);
+      rule = rules.dequeue;
     }
     const kinds: readonly rules.LetterKind[] = old === null ? rules.LETTER_KINDS : [old.kind];
-    this.#change(log, (now) =>
-      kinds.reduce((sofar, kind) => rules.close(sofar, kind, [only(dying.letter)]), now),
-    );
+    this.#change(log, (now) => kinds.reduce((sofar, kind) => rule(sofar, kind, [only(dying.letter)]), now));
     this.backoff.succeeded();
   }
 
-  #logTooLarge({ letter, record }: OwnLetter): void {
+  async #writeReplacement(
+    { logUid, row, state }: LetterOwner,
+    old: OwnLetter,
+    dying: DyingLetter,
+  ): Promise<void> {
+    const { position, settings, replica } = this.#parts;
+    const number = state.replacements;
+    const stamp = { logUid, target: settings.target, series: row.series, number, replaces: old.letter };
+    // The writer uses a different name so that it gets its own cursor. The header keeps the forward's name.
+    const details = { forward: settings.name, ...detailsOf(stamp, dying) };
+    const source = { ...settings, name: `${settings.name}/replacements` };
+    await letterWriter(this.#ports.logs, source, replica.context.maxBatchBytes).write({
+      series: rules.writerSeries(state, row, 'replacements', number),
+      first: number,
+      offsets: [old.record.offset],
+      load: () => Promise.resolve(letterWithRecord(old.record, details, old.idempotencyKey)),
+      confirm: () => position.confirm(),
+    });
+    stageHandoff(replica, await letterHandoff(this.#ports, settings));
+  }
+
+  #logKept({ letter, reason, status }: DyingLetter, { message }: LetterTooLargeError): void {
     const { name: forward, log, deadLetterLog } = this.#parts.settings;
-    this.#parts.replica.context.logEvent('error', 'forward has lost records', {
+    const rejection = `${reason} ${status}`.trim();
+    this.#parts.replica.context.logEvent('warn', 'forward kept a dead letter', {
       forward,
       log,
-      offset: record.offset,
       deadLetterLog,
-      records: 1,
-      reason: 'it was rejected again, and is too large for a dead letter with the new answer',
-      remedy: `save it with "sidelog consume ${deadLetterLog} --from ${letter} --count 1"; raise --max-batch`,
+      letter,
+      reason: `${rejection}, and ${message}`,
     });
   }
 

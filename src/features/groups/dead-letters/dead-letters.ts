@@ -13,7 +13,7 @@ import { chunkOf, unreadableChunk } from '../../../replica/records/chunk.ts';
 import { READ_AHEAD_SIZE, READ_ONE_SIZE } from '../../../replica/records/log-records.ts';
 import { holdSkipped, releaseSkipped } from '../../../replica/records/missing.ts';
 import { LetterHold } from '../../dead-letters/hold.ts';
-import { DeadLetterWriter, LETTERS_AT_ONCE } from '../../dead-letters/writer.ts';
+import { DeadLetterWriter, LETTERS_AT_ONCE, LetterTooLargeError } from '../../dead-letters/writer.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { inheritedSources } from '../../../serve/permissions/sources.ts';
 import { assert } from '../../../wire/assert.ts';
@@ -29,6 +29,7 @@ import { type HandledLetters, LetterExpiry } from '../../dead-letters/expiry.ts'
 import { isDefaultDeadLog } from '../../../wire/groups/log-names.ts';
 
 const WRITE_AGAIN_MS = 1_000;
+const DISCARDED = 'it was too large for a dead letter, and was discarded';
 const LETTER_GONE = 'its dead letter is gone';
 
 export class DeadLetters {
@@ -45,6 +46,10 @@ export class DeadLetters {
   #writer: { readonly config: GroupConfig; readonly writer: DeadLetterWriter } | null = null;
   #writing: Promise<void> | null = null;
   #writeAtMs = 0;
+  /** The number of the last dead letter that was too large to write, or NONE. */
+  #tooLargeNumber = NONE;
+  /** The number of the dead letter whose record an operator is discarding, or NONE. */
+  #discardedNumber = NONE;
 
   /** `changed` is called when rows may have become claimable. */
   constructor(leader: Leader, schedule: JobQueue, changed: () => void) {
@@ -118,6 +123,31 @@ export class DeadLetters {
       });
   }
 
+  /**
+   * If the job at `offset` is too large for its dead letter, writes a stub instead, so that later dead letters can
+   * follow. Resolves with false for any other job, and with true once the job's removal is committed.
+   */
+  async discardTooLarge(offset: number): Promise<boolean> {
+    const { replica, service } = this.#leader;
+    const group = this.#group;
+    while (this.#writing !== null && group.letters.written === this.#tooLargeNumber) await this.#writing;
+    const number = group.letters.written;
+    if (number !== this.#tooLargeNumber || group.deaths[0] !== offset) return false;
+    if (!this.mayStage) throw this.#leader.refusal;
+    this.#discardedNumber = number;
+    this.#writeAtMs = 0;
+    this.write();
+    await this.#writing;
+    this.#discardedNumber = NONE;
+    if (!this.mayStage) throw this.#leader.refusal;
+    if (group.letters.written === number) {
+      const message = `job ${offset} cannot be discarded now: ${this.failure}`;
+      throw new ProtocolError(ErrorCode.LOG_STOPPED, { message });
+    }
+    await replica.modules.committed(service.deadline());
+    return true;
+  }
+
   async #writeSome(): Promise<void> {
     const { replica, service } = this.#leader;
     const group = this.#group;
@@ -133,13 +163,15 @@ export class DeadLetters {
       mayCreateLog: !this.#hasDeadQueue,
       load: async (at) => {
         const row = group.get(offsets[at]!)!;
-        return letterOf(
+        const letter = letterOf(
           group,
           row,
           { number: first + at, logUid },
           await this.load(row),
           this.#leader.table.idSalt,
         );
+        if (first + at !== this.#discardedNumber) return letter;
+        return { ...letter, record: null, details: { ...letter.details, lost: DISCARDED } };
       },
       appended: (offset) => this.#includeInScans(offset),
       confirm: async () => {
@@ -215,19 +247,27 @@ export class DeadLetters {
     const { context, replica, nowMs } = this.#leader;
     this.#writeAtMs = nowMs + WRITE_AGAIN_MS;
     if (!this.mayStage) return;
-    const { deadLog } = this.#group.settings;
-    const remedy = this.lacksQueue
-      ? `create or undelete the queue ${deadLog}`
-      : `make the log ${deadLog} writable`;
+    const isTooLarge = error instanceof LetterTooLargeError;
+    if (isTooLarge) this.#tooLargeNumber = this.#group.letters.written;
+    const remedy = this.#remedyFor(error);
     const fields = {
       log: replica.name,
       group: this.#group.name,
       reason: error.message,
       effect: 'the records stay open and hold back their keys; other jobs continue',
-      remedy: `${remedy}; it is tried again every second`,
+      remedy: `${remedy}; the write is tried again every second`,
     };
     if (this.failure === '') context.logEvent('warn', 'dead letters not written', fields);
-    this.failure = error.message;
+    this.failure = isTooLarge ? `${error.message}; ${remedy}` : error.message;
+  }
+
+  #remedyFor(error: ProtocolError): string {
+    if (error instanceof LetterTooLargeError) {
+      const discard = `sidelog job discard ${this.#leader.replica.name} ${this.#group.name} ${error.offset}`;
+      return `to continue without the record, run "${discard}"`;
+    }
+    const { deadLog } = this.#group.settings;
+    return this.lacksQueue ? `create or undelete the queue ${deadLog}` : `make the log ${deadLog} writable`;
   }
 
   // Reading
