@@ -65,6 +65,9 @@ test('letters are listed, retried and discarded on the command line and over HTT
   assert.is((await forward('wait')).code, 0);
   assert.equal(taken(), [...'jdefg']);
   assert.match((await forward('discard-dead', '--all')).stderr, /never send 2 dead letters.*--yes/);
+  await withClient({ address: server.address }, async ({ forwards }) => {
+    assert.is((await forwards.discardDead('orders', 'all', { before: 8 })).deadWaiting, 1);
+  });
   assert.is((await post(server, 'discard-dead', { letters: 'all' })).json.deadWaiting, 0);
   assert.equal(await listed(server), []);
 
