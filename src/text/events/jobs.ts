@@ -26,7 +26,7 @@ export const JOB_EVENTS: EventTable = {
   },
   'results not stored': {
     message: 'Appending to a result log failed.',
-    remedy: 'make that log writable, or raise --max-batch if a record is too large',
+    remedy: 'make that log writable',
   },
   'pushed job failed': {
     message: 'A request to the handler failed.',
