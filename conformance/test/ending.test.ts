@@ -2,7 +2,9 @@
 // server, no hook, no folder. Takes a build, and /proc to see the processes.
 import { spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -89,7 +91,11 @@ async function run(way: Way): Promise<void> {
     const ended = await brokenOff(`run-${way[3]}`, [PROGRAM, 'run', '--target', 'target.json', '--case', 'durability/acked-*', '--rerun', '0'], cwd, way, isStarted);
     assert.equal([ended.code, ended.left], [3, []], `${way}: ${ended.output}`);
   } finally {
-    assert.is.not(spawnSync('./target.sh', ['kill'], { cwd }).status, 0, 'nobody is there any more');
+    const probe = connect(Number(port), '127.0.0.1');
+    const isListening = await once(probe, 'connect').then(() => true, () => false);
+    probe.destroy();
+    spawnSync('./target.sh', ['kill'], { cwd });
+    assert.not.ok(isListening, 'no server is left');
   }
 }
 
