@@ -6,8 +6,8 @@
 // in doubt, such as after a recovery that lost entries, the writer writes it again: a duplicate is better
 // than a loss.
 //
-// Invariant: the dead letter of a readable record contains that record, because the source may delete the
-// original after the write. If the record does not fit, the write fails and the source keeps the record.
+// Invariant: the dead letter of a readable record contains that record if the source may delete the original
+// after the write. If the record does not fit, the write fails and the source keeps the record.
 import { sha256 } from '@noble/hashes/sha2.js';
 import { BatchBuilder } from '../../wire/batch.ts';
 import { deadLetterRecord, letterSizeMax, SHARING_CHECK, sizeAlone } from '../../wire/dead-letter.ts';
@@ -31,6 +31,8 @@ interface Dying {
   readonly offsets: readonly number[];
   /** False if a missing dead-letter log must fail the write. By default the writer creates the log. */
   readonly mayCreateLog?: boolean;
+  /** Set if the source keeps the originals. A record that does not fit then gets a dead letter without it. */
+  readonly mayOmitRecord?: boolean;
   /**
    * If the source is itself a dead-letter log, the logs that its records came from. Reading the new dead
    * letters requires permission on those logs too.
@@ -209,14 +211,17 @@ export class DeadLetterWriter {
     return { count, lost };
   }
 
-  /** Shortens the error text if that makes the dead letter fit. Otherwise the result exceeds the limit. */
+  /** Shortens the error text if that makes the dead letter fit. Otherwise the result may exceed the limit. */
   async #load(dying: Dying, at: number): Promise<Loaded> {
     const letter = await dying.load(at);
     const whole = this.#loaded(letter);
     const excess = whole.size - this.#letterSizeMax;
     if (excess <= 0) return whole;
     const cut = this.#loaded(withShorterError(letter, excess));
-    return cut.size <= this.#letterSizeMax ? cut : whole;
+    if (cut.size <= this.#letterSizeMax) return cut;
+    if (!dying.mayOmitRecord) return whole;
+    const details = { ...letter.details, lost: 'the record and these headers do not fit into one batch' };
+    return this.#loaded({ offset: letter.offset, record: null, details });
   }
 
   #loaded(letter: DeadLetter): Loaded {

@@ -151,8 +151,7 @@ export class LogGroups implements LeaderTask {
         log: replica.name,
         group: group.name,
         records,
-        reason:
-          'they were trimmed before they were done, are unreadable, or were discarded without a dead letter',
+        reason: 'they were trimmed before they were done, are unreadable, or are too large for a dead letter',
         effect: 'no worker gets them',
         remedy: `check the retention, and the letters with dead-record=lost in ${group.settings.deadLog}`,
       });

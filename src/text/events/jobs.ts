@@ -11,8 +11,7 @@ export const JOB_EVENTS: EventTable = {
     remedy: 'check the disk and "sidelog status"',
   },
   'group lost records': {
-    message:
-      'Unfinished jobs were trimmed, unreadable, or discarded because they were too large for a dead letter.',
+    message: 'Unfinished jobs were trimmed, unreadable or too large for a dead letter.',
     remedy: 'check the retention and the dead-letter log',
   },
   'dead letters not written': {

@@ -249,9 +249,25 @@ test('a thousand records that die at once, with long errors, all become letters'
   assert.equal((await worker.claim(1_000)).map(textOf), numbered(1_000));
 });
 
+async function enableDropRead(world, log = 'jobs') {
+  const logs = world.service.open({ name: 'ops', mechanism: 'local', admin: true });
+  await Promise.all([logs.alter({ log }, { dropRead: true }), world.settle()]);
+}
+
+test('without drop-read, a job that does not fit gets a dead letter without it, and stays in its log', async () => {
+  const { world, worker } = await withGroup();
+  const headers = Array.from({ length: 65_530 }, () => ['h', '']);
+  await worker.client.produce('jobs', buildBatch([{ value: 'crowded', headers }, { value: 'next' }]));
+  await worker.settle(await worker.claim(2), DEAD);
+  const { lost, dying } = await worker.show();
+  assert.equal([lost, dying, valuesOf(await worker.letters())], [1, 0, ['null', 'next']]);
+  assert.is(replicaOf(world).logStart, 0);
+});
+
 test('a job that exceeds a lowered --max-batch is kept until its dead letter fits', async () => {
   const large = 'x'.repeat(100_000);
   const before = await withGroup({}, ['small', large, 'later']);
+  await enableDropRead(before.world);
   const world = await before.world.restart({ maxBatchBytes: 65_536 });
   const worker = await Worker.of(world);
   await worker.settle(await worker.claim(2), DEAD);
@@ -268,6 +284,7 @@ test('a job that exceeds a lowered --max-batch is kept until its dead letter fit
 
 test('a job with too many headers for a dead letter is kept until it is discarded', async () => {
   const { world, worker } = await withGroup();
+  await enableDropRead(world);
   const headers = Array.from({ length: 65_530 }, () => ['h', '']);
   await worker.client.produce('jobs', buildBatch([{ value: 'crowded', headers }, { value: 'next' }]));
   await worker.settle(await worker.claim(2), DEAD);
@@ -287,7 +304,7 @@ test('a job with too many headers for a dead letter is kept until it is discarde
 });
 
 test('a record that fails in one dead-letter log after another is kept when it no longer fits', async () => {
-  const { worker: first } = await withGroup({}, ['x'.repeat(65_400)], { maxBatchBytes: 65_536 });
+  const { world, worker: first } = await withGroup({}, ['x'.repeat(65_400)], { maxBatchBytes: 65_536 });
   let worker = first;
   for (let level = 1; level <= 40; level++) {
     await worker.settle(await worker.claim(), DEAD);
@@ -296,6 +313,7 @@ test('a record that fails in one dead-letter log after another is kept when it n
     if (dying === 1) return;
     worker = new Worker(first.client, { log: level === 1 ? 'jobs.mail.dead' : `level${level}` });
     ok(await worker.create({ deadLog: `level${level + 1}` }));
+    await enableDropRead(world, level === 1 ? 'jobs.mail.dead' : `level${level}`);
   }
   assert.unreachable('the dead letter never exceeded the limit');
 });

@@ -161,6 +161,7 @@ export class DeadLetters {
       offsets,
       inherited: inheritedSources(replica),
       mayCreateLog: !this.#hasDeadQueue,
+      mayOmitRecord: !replica.overlay.stream.rules.dropRead,
       load: async (at) => {
         const row = group.get(offsets[at]!)!;
         const letter = letterOf(
