@@ -173,7 +173,7 @@ test('a missing topic is not created, and a missing permission is retried until 
   await produce({ address: edge.address }, [{ value: 'old', clientTime: Date.now() - 2 * 3_600_000 }]);
   await statusWhen(edge.address, ({ lastError }) => /TOPIC_AUTHORIZATION_FAILED.*Grant/.test(lastError));
   await allow('ada', 'WRITE')(topic);
-  assert.match((await drained(edge.address)).lastError, /assumes .* seven days/);
+  assert.match((await drained(edge.address)).lastError, /assumes .* ten minutes/);
   assert.is((await kafka.read(topic)).length, 1);
   await edge.end();
 });
