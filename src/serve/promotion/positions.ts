@@ -7,7 +7,7 @@ import {
   type PositionRow,
   replacesLocal,
 } from '../../replica/modules/described-rules.ts';
-import { DESCRIBED_READERS, Outcome, settle } from '../../replica/modules/described-readers.ts';
+import { DESCRIBED_READERS, Outcome, settle, summaryOf } from '../../replica/modules/described-readers.ts';
 import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import { COPIED_POSITIONS } from '../../replica/modules/mirror.ts';
 import { markMirrorPosition } from '../../replica/modules/mirror-positions.ts';
@@ -62,8 +62,13 @@ function holdForForwards(replica: LogReplica): void {
   if (!overlay.isMirror && !isInherited && table.pending(ReaderKind.FORWARD).length === 0) return;
   for (const row of table.pending(ReaderKind.FORWARD))
     if (modules.view(FORWARDS).get(row.reader.name) !== undefined) settle(replica, row, Outcome.KEPT);
-  const offset = overlay.stream.rules.dropRead ? offsetOfSourceReaders(table) : Infinity;
   const exists = overlay.positions.get(SOURCE_READERS) !== NONE;
+  // Until the description is complete, the position may stand for readers that have no row yet.
+  if (exists && summaryOf(overlay.modules) === undefined) {
+    for (const row of table.pending(ReaderKind.FORWARD)) settle(replica, row, Outcome.MISSING);
+    return;
+  }
+  const offset = overlay.stream.rules.dropRead ? offsetOfSourceReaders(table) : Infinity;
   const isCopied = modules.view(COPIED_POSITIONS).names.has(SOURCE_READERS);
   if (offset !== Infinity && !exists && overlay.positions.size >= state.positions.limit) return;
   if (offset !== Infinity || isCopied) {
