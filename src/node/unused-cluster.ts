@@ -14,7 +14,10 @@ import { findLogs, stateAt } from './offline.ts';
 import { keepStanding } from './standing-note.ts';
 
 /** The logs that the server creates from its own settings, each with the number of groups that it creates there. */
-export type ConfiguredLogs = ReadonlyMap<string, number>;
+export type ConfiguredLogs = Pick<ReadonlyMap<string, number>, 'get' | 'has'>;
+
+/** The settings may have changed since a discard began. */
+const ANY_LOGS: ConfiguredLogs = { get: () => Infinity, has: () => true };
 
 interface DiscardOptions {
   readonly disk: Disk;
@@ -55,6 +58,12 @@ export async function isUnusedCluster(
     if (nextOffset > 0 || fault !== '' || !isUnusedLog(descriptor, state, configured)) return false;
   }
   return true;
+}
+
+/** Finishes an interrupted discard, unless the node has been used since under release 0.10, which ignores the mark. */
+export async function resumeDiscard(identity: NodeIdentity, options: DiscardOptions): Promise<NodeIdentity> {
+  if (await isUnusedCluster(identity, ANY_LOGS, options)) return discardCluster(identity, options);
+  return keepIdentity(options.disk, { ...identity, isDiscarding: false });
 }
 
 /** Returns the identity of a node that is in no cluster. Can be repeated after a crash. Rejects with DiskError. */

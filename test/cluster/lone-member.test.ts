@@ -158,4 +158,21 @@ test('a node that was killed while it discarded its cluster finishes that, and j
   assert.not.match(second.log, 'joining another cluster');
 });
 
+test('a node that has stored records since an interrupted discard keeps them', async () => {
+  const [node] = await loneNodes(1);
+  await node.start();
+  assert.ok((await append(node, 'a')).ok);
+  await node.end();
+  // Release 0.10 keeps this mark, but ignores it.
+  const disk = new NodeDisk(node.dataDir, 'heap');
+  await keepIdentity(disk, { ...(await readIdentity(disk)), isDiscarding: true });
+  await node.start();
+  const response = await fetch(`http://${node.address}/v1/logs/default/records?from=earliest`);
+  assert.equal(
+    (await response.json()).records.map(({ value }) => value),
+    ['a'],
+  );
+  assert.not.ok((await readIdentity(disk)).isDiscarding);
+});
+
 test.run();

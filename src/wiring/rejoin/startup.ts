@@ -3,7 +3,12 @@ import { randomBytes } from 'node:crypto';
 import { setImmediate as yieldTurn } from 'node:timers/promises';
 import type { Disk } from '../../index/disk.ts';
 import type { NodeIdentity } from '../../node/identity.ts';
-import { type ConfiguredLogs, discardCluster, isUnusedCluster } from '../../node/unused-cluster.ts';
+import {
+  type ConfiguredLogs,
+  discardCluster,
+  isUnusedCluster,
+  resumeDiscard,
+} from '../../node/unused-cluster.ts';
 import type { Peers } from '../../peers/peers.ts';
 import type { Settings } from '../../start/config.ts';
 import { defaultDeadLetterLog } from '../../wire/dead-letter.ts';
@@ -18,8 +23,9 @@ export async function discardIfUnused(
   yields: boolean,
 ): Promise<NodeIdentity> {
   const options = { disk, yieldTurn: () => yieldTurn(), newId: () => randomBytes(16).toString('hex') };
+  if (identity.isDiscarding === true) return resumeDiscard(identity, options);
   const isUnused = yields && (await isUnusedCluster(identity, configuredLogs(settings), options));
-  return isUnused || identity.isDiscarding === true ? discardCluster(identity, options) : identity;
+  return isUnused ? discardCluster(identity, options) : identity;
 }
 
 /** Call this before the port opens. */
