@@ -203,6 +203,29 @@ test('a deleted log with damaged files does not prevent a base', async () => {
   assert.ok(shop.life.owner!.status.lastBase > 0);
 });
 
+test('logs that leave the trash while bases read them cause no warning about the disk', async () => {
+  const shop = new Shop();
+  await shop.start();
+  const { disk } = shop.host;
+  const open = disk.open.bind(disk);
+  const stalled: (() => void)[] = [];
+  disk.open = async (path, mode) => {
+    if (mode === 'read' && /^trash.*\.seg$/.test(path))
+      await new Promise<void>((resume) => stalled.push(resume));
+    return open(path, mode);
+  };
+  await shop.fillAndDelete();
+  for (let round = 0; round < 4; round++) {
+    await shop.story.stage.pass(HOUR_SECONDS + 60);
+    assert.equal([shop.trash, stalled.length > 0], [[], true]);
+    if (round < 3) await shop.fillAndDelete();
+    for (const resume of stalled.splice(0)) resume();
+  }
+  await shop.story.stage.pass(60);
+  assert.not.ok(shop.events.includes('base not written'));
+  assert.ok(shop.life.owner!.status.lastBase > 0);
+});
+
 for (const losesFence of [false, true]) {
   test(`a restore ${losesFence ? 'that accepts a loss ' : ''}leaves the trash out`, async () => {
     const shop = new Shop();

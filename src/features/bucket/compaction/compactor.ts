@@ -13,6 +13,7 @@ import { Alarm } from '../alarm.ts';
 import { BucketError, EndedError, LocalReadError, unlessStoreError } from '../errors.ts';
 import { type Base, descriptorOf } from '../format/contents.ts';
 import { isDeleted, type Ledger } from '../ledger.ts';
+import { LogReadError } from '../local/log-reader.ts';
 import type { BucketLimits, BucketPorts } from '../ports.ts';
 import { RETRY_BRIEFLY, RETRY_FOREVER, Requests, type Traffic } from '../requests.ts';
 import { deletePermissionOf, StoreError } from '../store.ts';
@@ -90,6 +91,8 @@ export class BucketCompactor {
   /** When the ages of records that no base covers must be stored, in monotonic milliseconds. */
   #agesDueAtMs = Infinity;
   #failures = 0;
+  /** The failures among them that were reads of live logs. */
+  #readFailures = 0;
   #retryAtMs = -Infinity;
   /** The newest base after which ownership was confirmed. The objects that it replaces may be deleted. */
   #confirmed: Base | null = null;
@@ -268,7 +271,7 @@ export class BucketCompactor {
     this.#bytesAtBase = await bytesAtBase;
     this.#agesDueAtMs = Infinity;
     this.#scheduleAges();
-    this.#failures = 0;
+    this.#failures = this.#readFailures = 0;
     this.#isWanted = false;
     if (isRepair) this.#repaired();
     await tracker.confirm();
@@ -400,7 +403,9 @@ export class BucketCompactor {
       if (this.#failures > FAILURES_BEFORE_WARNING) tracker.dropFromTrash(error);
       return;
     }
-    if (this.#failures !== FAILURES_BEFORE_WARNING && error instanceof LocalReadError) return;
+    // A log that has been removed since the capture says nothing about the disk.
+    if (error instanceof LogReadError && !tracker.logs.has(error.uid)) return;
+    if (error instanceof LocalReadError && ++this.#readFailures !== FAILURES_BEFORE_WARNING) return;
     logEvent('warn', 'base not written', {
       reason: error.message,
       effect: 'the bucket keeps its packs, so it grows and startup takes longer; writes continue',
