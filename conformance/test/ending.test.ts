@@ -83,10 +83,16 @@ async function run(way: Way): Promise<void> {
   assert.is(spawnSync(process.execPath, [PROGRAM, 'init'], { cwd }).status, 0);
   const edit = (file: string, change: (text: string) => string): void => writeFileSync(join(cwd, file), change(readFileSync(join(cwd, file), 'utf8')));
   edit('target.sh', (text) => text.replace(/exec my-server .*/, `exec "${process.execPath}" "${PROGRAM}" mock --port "$PORT"`).replace('PORT=8400', `PORT=${port}`));
+  // The run must not end by itself before it is broken off.
+  edit('target.sh', (text) => text.replace('kill) end KILL', 'kill) while [ ! -f seen ]; do sleep 0.05; done; end KILL'));
   edit('target.json', (text) => text.replace('8400', port));
   assert.is(spawnSync('./target.sh', ['start'], { cwd }).status, 0);
   // The one that was there before has no such TMPDIR: what is seen here, a hook of the run started.
-  const isStarted = (processes: string[]): boolean => processes.some((command) => command.includes(`mock --port ${port}`));
+  const isStarted = (processes: string[]): boolean => {
+    const isSeen = processes.some((command) => command.includes(`mock --port ${port}`));
+    if (isSeen) writeFileSync(join(cwd, 'seen'), '');
+    return isSeen;
+  };
   try {
     const ended = await brokenOff(`run-${way[3]}`, [PROGRAM, 'run', '--target', 'target.json', '--case', 'durability/acked-*', '--rerun', '0'], cwd, way, isStarted);
     assert.equal([ended.code, ended.left], [3, []], `${way}: ${ended.output}`);
@@ -94,7 +100,7 @@ async function run(way: Way): Promise<void> {
     const probe = connect(Number(port), '127.0.0.1');
     const isListening = await once(probe, 'connect').then(() => true, () => false);
     probe.destroy();
-    spawnSync('./target.sh', ['kill'], { cwd });
+    spawnSync('./target.sh', ['stop'], { cwd });
     assert.not.ok(isListening, 'no server is left');
   }
 }
