@@ -42,6 +42,6 @@ public class RunJob {
 
   static AppendRecordsResponse append(DefaultApi api, String after, NewRecord... records) throws ApiException {
     return api.appendRecords(
-        LOG, List.of(records), null, null, null, null, null, after, null, null, null, null, null, null);
+        LOG, List.of(records), null, null, null, null, null, after, null, null, null, null, null, null, null, null);
   }
 }

@@ -30,6 +30,7 @@ async fn run(config: &Configuration) -> Outcome {
     let append = |records, after| {
         api::append_records(
             config, LOG, records, None, None, None, None, None, after, None, None, None, None, None, None,
+            None, None,
         )
     };
     println!("appended {}", json!(append(vec![text.clone(), binary], None).await?.base_offset));
