@@ -12,8 +12,11 @@ import { type Cleanup, CYCLE_ROUNDS, createPermanentLogs, runRound } from '../ag
 const test = suite('pinned buffers');
 test.after.each(endAll);
 
-/** Each kind of object is created this often. A field with fewer views does not grow with the objects. */
-const CYCLES = 3;
+/**
+ * Each kind of object is created this often. A field with fewer views does not grow with the objects. Four modules
+ * each keep one scratch `builder`, and those count as one field.
+ */
+const CYCLES = 5;
 
 process.env['PROBE_DIR'] = PROBE_DIR;
 createRequire(PROBE)(PROBE);

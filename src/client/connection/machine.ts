@@ -444,9 +444,14 @@ const COPY_SIZE_MAX = 2048;
  */
 export class Output {
   /** Small frames are written here; between calls it holds whole frames only. */
-  readonly writer = new Writer(IDLE_SIZE);
+  readonly writer = new Writer(0);
   #chunks: Buffer[] = [];
   #chunkBytes = 0;
+
+  constructor() {
+    // A pooled buffer would keep a whole block of Node's pool alive for as long as the connection lasts.
+    this.writer.buffer = Buffer.allocUnsafeSlow(IDLE_SIZE);
+  }
 
   /** Bytes waiting. */
   get size(): number {
