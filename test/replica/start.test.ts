@@ -28,4 +28,26 @@ test('a replica that lacks its oldest segment needs a copy, also if no mark has 
   assert.ok(scan.garbled);
 });
 
+test('the replay at startup reads in small pieces, because many logs open at once', async () => {
+  const disk = new SimDisk();
+  const written = await createLog(disk, { segmentBytes: 8 * 1024 * 1024 });
+  const batch = batchOf('a', 1, 50_000);
+  for (let i = 0; i < 60; i++) written.append(batch, 0, batch.length, 1, 1000);
+  await written.whenIdle();
+  await written.close();
+  const log = await openLog(disk);
+  const sizes: number[] = [];
+  const read = log.read.bind(log);
+  log.read = async (...args) => {
+    const range = await read(...args);
+    sizes.push(range.bytes);
+    return range;
+  };
+  const state = new ReplicaState(Buffer.alloc(16));
+  const voters = [{ replicaId: 1, nodeId: '1' }];
+  await new RaftScan(state, 1, { voters, learners: [], generation: 0 }).applyCommitted(log);
+  assert.is(state.appliedIndex, 60);
+  assert.ok(Math.max(...sizes) <= 512 * 1024, `${sizes}`);
+});
+
 test.run();

@@ -24,7 +24,8 @@ import { StateRebuild } from '../state.ts';
 import type { ReplicaState } from '../state.ts';
 import { configBatch, isConfigBatch, readConfigBatch, readTermRuns } from './log-port.ts';
 
-const APPLY_BYTES = 4 * 1024 * 1024;
+/** Many logs replay at once, and the memory budget does not count these reads. */
+const APPLY_BYTES = 512 * 1024;
 
 /** Visits every entry after the snapshot while the log is opened. */
 export class RaftScan {
