@@ -115,7 +115,7 @@ export class Responder {
   #mayHandOver(): boolean {
     const { tracker, pollMs, handovers, needsRepair } = this.#parts;
     // With a backlog or an unfinished repair, the node would stop serving but could not release the prefix.
-    if (this.#hasEnded || tracker.isUnreachable || needsRepair()) return false;
+    if (this.#hasEnded || tracker.isUnreachable || tracker.withholdsLogs || needsRepair()) return false;
     this.#noteClients();
     return (
       this.#nowMs - this.#lastClientAtMs >= POLLS_BEFORE_HANDOVER * pollMs * HANDOVER_BACKOFF ** handovers
