@@ -374,6 +374,8 @@ export interface Rebuilt {
   readonly isDamaged: boolean;
   /** The oldest segments are missing, and their loss has not been accepted. */
   readonly lacksStart: boolean;
+  /** The last entry of the missing segments whose loss has not been accepted, or 0 if there is none. */
+  readonly lastMissingIndex: number;
 }
 
 /** Returns the newest valid snapshot, and renames the corrupt ones after it. */
@@ -402,9 +404,12 @@ export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: 
   if (fault !== '') state.logStart = Math.max(state.logStart, log.firstOffset);
   const { isEndUnknown, damage } = log;
   const lacksStart = lostStartOf(log, state) !== null;
-  const isDamaged = damage.length > acceptedDamage(damage, state).length || lacksStart;
+  const accepted = acceptedDamage(damage, state);
+  const isDamaged = damage.length > accepted.length || lacksStart;
+  const missing = damage.filter((range) => !accepted.includes(range) && log.missingSegments.covers(range));
+  const lastMissingIndex = Math.max(lacksStart ? log.firstIndex - 1 : 0, ...missing.map((range) => range.lastIndex));
   await log.close();
-  return { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown, isDamaged, lacksStart };
+  return { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown, isDamaged, lacksStart, lastMissingIndex };
 }
 
 /** Creates the empty first segment of a log, as the server does when it opens a new log. */

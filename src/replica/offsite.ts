@@ -71,8 +71,8 @@ export interface OffsiteLog {
   close(): void;
   /** Reports that the entries up to `index` are in the files and will not be truncated. */
   written(index: number, term: number): void;
-  /** Reports that the files of the entries before `firstIndex` are being deleted. */
-  trimmed(firstIndex: number): void;
+  /** Reports that the files of the entries before `firstIndex` are being deleted. `logStart` is an offset. */
+  trimmed(firstIndex: number, logStart: number): void;
 }
 
 export interface OffsiteWatcher {

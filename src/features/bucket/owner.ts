@@ -12,6 +12,7 @@ import { releaseKey } from './format/objects.ts';
 import { isDeleted } from './ledger.ts';
 import { hasUnknownEnd, type Inventory, takeInventory } from './local/inventory.ts';
 import type { NoteFile } from './local/note.ts';
+import { describeGap, findUnshippedGaps, GAP_REMEDY } from './local/unshipped-gap.ts';
 import type { BucketOptions, BucketPorts } from './ports.ts';
 import type { Chain } from './read/chain.ts';
 import { INCOMING } from './read/fill.ts';
@@ -147,6 +148,7 @@ export class BucketOwner {
     const [tracker, standby] = [this.#tracker, this.#standby];
     const { requests, errors, sentBytes, lastError } = this.#traffic;
     const isUnreachable = tracker.isUnreachable || this.#running === null;
+    const [gap] = tracker.gaps;
     return {
       url: this.#ports.store.url,
       ack: this.#options.ack,
@@ -162,7 +164,11 @@ export class BucketOwner {
       repairs: this.#running?.compactor.repairs ?? 0,
       undeletedObjects: this.#running?.compactor.undeletedObjects ?? 0,
       problem:
-        this.fencedReason ?? standby?.blockedReason ?? this.#running?.shipper.readError ?? lastError ?? '',
+        this.fencedReason ??
+        standby?.blockedReason ??
+        this.#running?.shipper.readError ??
+        lastError ??
+        (gap ? `${describeGap(gap)}: stop the node, and ${GAP_REMEDY}` : ''),
     };
   }
 
@@ -282,6 +288,7 @@ export class BucketOwner {
     const inventory = isFilled ? await takeFilled(this.#ports) : local.inventory;
     await this.#track(inventory);
     if (!isFilled) this.#reportUnknownEnds(local, chain);
+    this.#withholdLogsWithGaps(inventory, chain);
     const running = this.#own(chain, local.note, inventory);
     // Startup waits for the backlog to be uploaded, unless the node acknowledges from its disk and the bucket
     // already records that mode.
@@ -308,6 +315,16 @@ export class BucketOwner {
           `its end is unknown: it is readable up to offset ${readableEnd}, the bucket has it up to offset ` +
           `${storedEnd}, and later records may have been acknowledged`,
       });
+    }
+  }
+
+  /** Throws BucketError if acks wait for the bucket, because a log with a gap could then acknowledge nothing. */
+  #withholdLogsWithGaps({ logs }: Inventory, { ledger }: Chain): void {
+    for (const gap of findUnshippedGaps(logs, ledger)) {
+      const reason = describeGap(gap);
+      if (this.#tracker.holdsAcks) throw new BucketError(`${reason}: ${GAP_REMEDY}`);
+      if (this.#tracker.withhold(gap))
+        this.#ports.logEvent('error', 'missing segments block an upload', { log: gap.log, reason });
     }
   }
 
@@ -355,6 +372,7 @@ export class BucketOwner {
       if (chain === null)
         throw new FencedError('another node has written to the bucket while it was out of reach');
       this.#reportUnknownEnds(local, chain);
+      this.#withholdLogsWithGaps(local.inventory, chain);
       return this.#run(this.#own(chain, local.note, local.inventory));
     };
     void this.#untilEnded(connect());

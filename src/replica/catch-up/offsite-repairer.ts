@@ -135,6 +135,7 @@ export class OffsiteRepairer {
 
   /** The copy keeps the entries of missing oldest segments until they are repaired, trimmed or known to be lost. */
   #reportSettledStart(): void {
-    if (!this.awaitsLostStart) this.#offsite.trimmed(this.#options.log.firstIndex);
+    const { log, state } = this.#options;
+    if (!this.awaitsLostStart) this.#offsite.trimmed(log.firstIndex, state.logStart);
   }
 }

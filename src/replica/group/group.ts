@@ -328,7 +328,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
 
   /** The oldest entries of the log were deleted. */
   trimmed(): void {
-    this.#options.offsite?.trimmed(this.#log.firstIndex);
+    this.#options.offsite?.trimmed(this.#log.firstIndex, this.#options.state.logStart);
     if (!this.#loop.closed) this.core.logTrimmed(this.#log.firstIndex);
   }
 

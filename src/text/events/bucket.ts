@@ -80,6 +80,12 @@ export const BUCKET_EVENTS: EventTable = {
     remedy:
       'stop the node, run "sidelog verify --accept-loss", and start it: the log continues from the longer copy',
   },
+  'missing segments block an upload': {
+    message: 'A log lacks segment files whose records were never uploaded.',
+    effect:
+      'the later records of that log are only on this disk, and the bucket is not compacted; other logs continue',
+    remedy: 'stop the node, and put the files back or run "sidelog verify --accept-loss"',
+  },
   'deleted log is not kept in the bucket': {
     message: 'The files of a log in the trash cannot be read.',
     effect: 'a node that replaces this one cannot undelete the log',

@@ -2,12 +2,20 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { AckKind } from '../../../src/features/bucket/ports.ts';
+import { repairBeforeLoss } from '../../../src/features/bucket/repair/before-loss.ts';
+import { BucketCopy } from '../../../src/features/bucket/repair/bucket-copy.ts';
+import { Traffic } from '../../../src/features/bucket/requests.ts';
+import { replaceFile } from '../../../src/index/disk.ts';
+import { acceptLossOf, findLogs } from '../../../src/node/offline.ts';
 import { listSetAside } from '../../../src/replica/catch-up/set-aside.ts';
 import { ErrorCode, hasCode, type ProtocolError } from '../../../src/wire/errors.ts';
 import { BATCH_HEADER_SIZE } from '../../../src/wire/limits.ts';
+import { From } from '../../../src/wire/ops.ts';
+import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { append, type Contents, read, roll, trim } from '../../sim/bucket/calls.ts';
 import type { Host, Life } from '../../sim/bucket/host.ts';
 import { AWAY, LOG, Story } from '../../sim/bucket/story.ts';
+import { SimProcess } from '../../sim/node/process.ts';
 import { testSeed } from '../../support/prng.ts';
 import { SimDisk } from '../../support/sim-disk.ts';
 
@@ -206,7 +214,7 @@ for (const ending of ['shutdown', 'kill']) {
   test(`after a ${ending}, the bucket keeps an oldest segment that the disk cannot write back`, async () => {
     const story = new Story(SEED);
     const [host, missing] = await withoutOldestSegment(story, 'bucket', ending);
-    host.disk.fail(({ call, path }) => (call.startsWith('write') && path.startsWith(missing) ? 'EIO' : null));
+    refuseWrites(host, missing);
     await fill(story, await story.start(host), LATER);
     await story.stage.pass(5);
     await story.finish(host.stop(5_000));
@@ -234,6 +242,148 @@ test('bases are written if the bucket lacks the missing oldest segment too', asy
   const life = await story.start(host);
   await story.stage.pass(20);
   assert.equal([life.owner.status.repairs, life.owner.status.missingObjects], [1, 0]);
+});
+
+/**
+ * Returns a stopped host whose log lacks offsets 0 to 5, while the bucket has only 0 to 2. Also returns the deleted
+ * segments, by path.
+ */
+async function withUnshippedGap(story: Story): Promise<[Host, [string, Buffer][]]> {
+  const host = story.newHost();
+  const life = await story.start(host, 'disk');
+  await fill(story, life, VALUES.slice(0, 3));
+  await story.stage.pass(2);
+  story.store.fate = AWAY;
+  roll(life, LOG);
+  await fill(story, life, VALUES.slice(3));
+  await story.finish(life.node.replicas.slots()[0]!.upkeep!.freshSnapshot());
+  await story.finish(host.stop(1_000));
+  story.store.fate = () => ({});
+  const disk = filesOf(host);
+  const files = new Map(disk.media.files().map(([path]) => [path, Buffer.from(disk.contents(path))]));
+  const paths = [0, 3].map((offset) => destroy(disk, VALUES[offset]!, 'segment'));
+  return [host, paths.map((path) => [path, files.get(path)!])];
+}
+
+async function readableOffsets(story: Story, life: Life): Promise<number[]> {
+  const offsets: number[] = [];
+  for (const [value, text] of VALUES.entries()) {
+    const reading = life.logs.read({ log: LOG }, { from: From.OFFSET, value }, { maxBytes: 1, waitMs: 0 });
+    const result = await story.finish(reading.catch(() => null));
+    if (result?.batches.some((bytes) => bytes.includes(text))) offsets.push(value);
+  }
+  return offsets;
+}
+
+/** Takes the steps of `verify --accept-loss`. */
+async function acceptLoss(story: Story, host: Host): Promise<void> {
+  const { stage } = story;
+  host.process = new SimProcess('verify', stage.scheduler, (error) => stage.failed(error));
+  const ports = host.ports(host.process);
+  const { disk, yieldTurn } = ports;
+  const options = { disk, yieldTurn, repairIndex: false, progress: () => {} };
+  const copy = new BucketCopy(new Traffic(ports), disk);
+  for (const found of await story.finish(findLogs(disk))) {
+    assert.is((await story.finish(repairBeforeLoss(found, options, copy))).refusal, null);
+    await story.finish(acceptLossOf(found, disk, yieldTurn));
+  }
+  host.kill({ mode: 'process', keep: 'all' });
+}
+
+function refuseWrites(host: Host, missing: string): void {
+  host.disk.fail(({ call, path }) => (call.startsWith('write') && path.startsWith(missing) ? 'EIO' : null));
+}
+
+for (const obstacle of ['none', 'unreachable bucket', 'failing disk']) {
+  /** Starts a host from `withUnshippedGap` in ack mode `disk`. A failing disk keeps failing. */
+  const startWithGap = async (story: Story): Promise<Host> => {
+    const [host, deleted] = await withUnshippedGap(story);
+    if (obstacle === 'unreachable bucket') story.store.fate = AWAY;
+    if (obstacle === 'failing disk') refuseWrites(host, deleted[0]![0]);
+    await story.start(host, 'disk');
+    story.store.fate = () => ({});
+    await story.stage.pass(30);
+    return host;
+  };
+
+  test(`the bucket keeps the records before a gap, and gets the other logs (obstacle: ${obstacle})`, async () => {
+    const story = new Story(SEED);
+    const host = await startWithGap(story);
+    const life = host.life!;
+    await story.finish(life.logs.create('other', DEFAULT_SETTINGS));
+    await story.finish(append(life, 'other', 'uploaded'));
+    const { problem } = life.owner.status;
+    await story.finish(host.stop(5_000));
+    const successor = await story.start();
+    assert.equal(await readableOffsets(story, successor), [0, 1, 2]);
+    assert.is((await story.finish(read(successor, 'other'))).records.size, 1);
+    assert.match(problem, /log default .* offset 3.*--accept-loss/);
+  });
+
+  test(`a log with a gap is uploaded after its loss is accepted (obstacle: ${obstacle})`, async () => {
+    const story = new Story(SEED);
+    const host = await startWithGap(story);
+    host.disk.clearFaults();
+    await story.stage.pass(70);
+    assert.equal(await readableOffsets(story, host.life!), [0, 1, 2, 6, 7, 8]);
+    await story.finish(host.stop(5_000));
+    await acceptLoss(story, host);
+    assert.is((await story.start(host, 'disk')).owner.status.problem, '');
+    await story.finish(host.stop(5_000));
+    assert.equal(await readableOffsets(story, await story.start()), [0, 1, 2, 6, 7, 8]);
+  });
+
+  test(`a log is uploaded again after its gap is trimmed (obstacle: ${obstacle})`, async () => {
+    const story = new Story(SEED);
+    const host = await startWithGap(story);
+    trim(host.life!, LOG, 3);
+    await story.stage.pass(70);
+    assert.is(host.life!.owner.status.problem, '');
+    host.kill();
+    assert.equal(await readableOffsets(story, await story.start()), [6, 7, 8]);
+  });
+}
+
+for (const isRepaired of [true, false]) {
+  test(`a gap stops a startup whose acks wait for the bucket (repaired: ${isRepaired})`, async () => {
+    const story = new Story(SEED);
+    const [host, deleted] = await withUnshippedGap(story);
+    if (!isRepaired) refuseWrites(host, deleted[0]![0]);
+    const refusal = await story.start(host).then(
+      () => 'it has started',
+      ({ message }: Error) => message,
+    );
+    assert.match(refusal, /log default .* offset 3.*--accept-loss/);
+    host.kill({ mode: 'process', keep: 'all' });
+    // The operator finds the segment that was never uploaded, and the bucket supplies the other one.
+    await replaceFile(filesOf(host), ...deleted[1]!);
+    host.disk.clearFaults();
+    assert.equal(await valuesIn(story, await story.start(host)), VALUES);
+    host.kill();
+    assert.equal(await valuesIn(story, await story.start()), VALUES);
+  });
+}
+
+test('accepting the loss of a gap keeps the records that only the bucket has', async () => {
+  const story = new Story(SEED);
+  const [host] = await withUnshippedGap(story);
+  await acceptLoss(story, host);
+  await fill(story, await story.start(host), LATER);
+  host.kill();
+  assert.equal(await readableOffsets(story, await story.start()), [0, 1, 2, 6, 7, 8]);
+});
+
+test('an idle owner does not hand the bucket over while a log has a gap', async () => {
+  const story = new Story(SEED);
+  const [host] = await withUnshippedGap(story);
+  const { owner } = await story.start(host, 'disk');
+  const standby = story.newHost();
+  void standby.start({ ack: 'disk', intervalMs: 1_000, limits: story.limits, startsAsStandby: true });
+  for (let seconds = 0; seconds < 120; seconds++) {
+    standby.owner!.noteClient();
+    await story.stage.pass(1);
+  }
+  assert.not.ok(owner.mustStandBy);
 });
 
 test('trimmed segments are not fetched', async () => {

@@ -30,6 +30,10 @@ export interface EntryRange {
   readonly isDamaged?: boolean;
   /** Set if entries before `firstIndex` are missing and were not trimmed. The bucket must keep them for a repair. */
   readonly lacksStart?: boolean;
+  /** The last entry of the missing segments whose loss has not been accepted. */
+  readonly lastMissingIndex?: number;
+  /** The first offset that is not trimmed. */
+  readonly logStart?: number;
 }
 
 export interface Inventory {
@@ -98,7 +102,8 @@ export async function findRange(
     if (firstIndex === undefined) return { firstIndex: 1, endIndex: 0 };
     const rebuilt = await stateAt(disk, directory, Buffer.from(uid, 'hex'), '', yieldTurn);
     const { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown, isDamaged, lacksStart } = rebuilt;
-    const range = { firstIndex, endIndex: lastIndex, lacksStart };
+    const { lastMissingIndex } = rebuilt;
+    const range = { firstIndex, endIndex: lastIndex, lacksStart, lastMissingIndex, logStart: state.logStart };
     if (isEndUnknown) return { ...range, readableEnd: nextOffset };
     if (aheadOfLog) return 'entries below a snapshot are missing';
     return fault || { ...range, replayStart: replayStartOf(state.modules), isDamaged };

@@ -41,7 +41,8 @@ interface Difference {
 
 /**
  * Whether the log must be uploaded from its start: the bucket either lacks the log, or lacks entries that
- * were already trimmed locally.
+ * were already trimmed locally. Missing segments look like a trim here, so the tracker withholds a log with an
+ * unshipped gap.
  */
 export function startsOver(ledger: Ledger, { descriptor, firstIndex }: CapturedLog): boolean {
   const stored = ledger.find(descriptor.uid);

@@ -3,7 +3,8 @@
 // bucket.
 //
 // Invariant: every log that differs from the bucket is either dirty or in the cut that is being uploaded, unless
-// its end is unknown. The bucket's copy of such a log never changes, except that it can be deleted.
+// its end is unknown or it has an unshipped gap. The bucket's copy of such a log never changes, except that it can be
+// deleted.
 import type {
   LocalEntries,
   Offsite,
@@ -18,6 +19,7 @@ import { needsErasure } from '../compaction/base-plan.ts';
 import { isDeleted } from '../ledger.ts';
 import { hasUnknownEnd, type LocalLog } from '../local/inventory.ts';
 import { LogReadError, LogReader } from '../local/log-reader.ts';
+import { canStartAfter, type UnshippedGap } from '../local/unshipped-gap.ts';
 import type { BucketOptions, BucketPorts } from '../ports.ts';
 import { BucketCopy } from '../repair/bucket-copy.ts';
 import type { Traffic } from '../requests.ts';
@@ -69,8 +71,10 @@ export class Tracker implements Offsite {
   readonly #ports: BucketPorts;
   readonly #traffic: Traffic;
   readonly #unreachableAfterMs: number;
-  /** The uids of the logs whose ends are unknown, each with whether the bucket may lack its acknowledged records. */
+  /** The uids of the logs that uploads omit, each with whether the bucket may lack its acknowledged records. */
   readonly #withheld = new Map<string, boolean>();
+  /** The gaps of withheld logs, by uid. The other withheld logs have unknown ends. */
+  readonly #gaps = new Map<string, UnshippedGap>();
   #dirty = new Set<string>();
   #waiters: Waiters | null = null;
   /**
@@ -105,7 +109,32 @@ export class Tracker implements Offsite {
     }
   }
 
-  /** Whether some log is left out of uploads, because its end is unknown. */
+  /** Leaves a log out of uploads until its gap is trimmed. Returns false if the log is already trimmed or deleted. */
+  withhold(gap: UnshippedGap): boolean {
+    assert(!this.holdsAcks, 'a log whose acks wait for the bucket is not served with an unshipped gap');
+    const { uid } = gap;
+    const log = this.logs.get(uid);
+    if (log === undefined || isDeleted(log) || canStartAfter(gap, log.firstIndex, log.logStart)) return false;
+    this.#gaps.set(uid, gap);
+    this.#withheld.set(uid, true);
+    this.#dirty.delete(uid);
+    return true;
+  }
+
+  /** Resumes the uploads of a log if a trim has removed its gap. */
+  resumeIfTrimmed({ descriptor: { uid }, firstIndex, logStart, isEndUnknown }: TrackedLog): void {
+    const gap = this.#gaps.get(uid);
+    if (gap === undefined || !canStartAfter(gap, firstIndex, logStart)) return;
+    this.#gaps.delete(uid);
+    if (!isEndUnknown) this.#withheld.delete(uid);
+    this.markDirty(uid);
+  }
+
+  get gaps(): UnshippedGap[] {
+    return [...this.#gaps.values()];
+  }
+
+  /** Whether some log is left out of uploads, because its end is unknown or it has an unshipped gap. */
   get withholdsLogs(): boolean {
     return this.#withheld.size > 0;
   }
@@ -152,6 +181,7 @@ export class Tracker implements Offsite {
     if (descriptor === null || (goesToTrash && (log === undefined || this.#withheld.has(uid)))) {
       this.logs.delete(uid);
       this.#withheld.delete(uid);
+      this.#gaps.delete(uid);
       this.noteGarbage();
     } else if (log === undefined) {
       this.#track(descriptor);
@@ -198,7 +228,7 @@ export class Tracker implements Offsite {
     if (entries.isEndUnknown) {
       this.#withheld.set(uid, this.#withheld.get(uid) ?? !this.holdsAcks);
       this.#dirty.delete(uid);
-    } else if (this.#withheld.delete(uid)) this.markDirty(uid);
+    } else if (!this.#gaps.has(uid) && this.#withheld.delete(uid)) this.markDirty(uid);
     log.opened(entries);
     // An undeleted log replaces its copy in the trash in one cut, so that the bucket always has one of them.
     if (log.descriptor.formerUid !== undefined) this.purged(log.descriptor.formerUid);
@@ -228,7 +258,7 @@ export class Tracker implements Offsite {
     return Math.min(...[...this.holds].map((hold) => hold.get(uid) ?? Infinity));
   }
 
-  /** Captures every log whose end is known, whether or not it is dirty. */
+  /** Captures every log that is not withheld, whether or not it is dirty. */
   captureAll(): CapturedLog[] {
     return [...this.logs].flatMap(([uid, log]) => (this.#withheld.has(uid) ? [] : (log.capture() ?? [])));
   }
@@ -305,6 +335,8 @@ class TrackedLog implements OffsiteLog {
   descriptor: LogDescriptor;
   firstIndex = 1;
   lacksStart = false;
+  /** The log's first offset as of the last call of `trimmed`. */
+  logStart = 0;
   /** Null for a new log before it is opened. */
   endIndex: number | null = null;
   replayStart = 0;
@@ -328,6 +360,10 @@ class TrackedLog implements OffsiteLog {
 
   get neededFromIndex(): number {
     return this.offsite.neededFromIndex(this.descriptor.uid);
+  }
+
+  get isEndUnknown(): boolean {
+    return this.#entries?.isEndUnknown === true;
   }
 
   opened(entries: LocalEntries): void {
@@ -359,10 +395,12 @@ class TrackedLog implements OffsiteLog {
     this.offsite.markDirty(this.descriptor.uid);
   }
 
-  trimmed(firstIndex: number): void {
+  trimmed(firstIndex: number, logStart: number): void {
     if (firstIndex === this.firstIndex && !this.lacksStart) return;
     this.firstIndex = firstIndex;
+    this.logStart = logStart;
     this.lacksStart = false;
+    this.offsite.resumeIfTrimmed(this);
     // The first trim may repeat that of a predecessor. Nodes that die early would otherwise never erase the bucket.
     this.offsite.noteGarbage(!this.#wasTrimmed && needsErasure(this.descriptor));
     this.#wasTrimmed = true;
