@@ -91,7 +91,9 @@ export function judgeStart(replica: LogReplica, offset: number, prevTerm: number
 /** The term of the record `offset`, or null if damage hides it. Throws ColdError. */
 function termOfRecord(log: SegmentedLog, offset: number): number | null {
   try {
-    return log.termAt(log.indexOfOffset(offset));
+    const term = log.termAt(log.indexOfOffset(offset));
+    // For a lost record, the lookup may have returned the term of a neighbor.
+    return log.isLost(offset) ? null : term;
   } catch (error) {
     if (!(error instanceof DamageError)) throw error;
     return null;

@@ -398,6 +398,11 @@ export class SegmentedLog {
     return this.#lookup.termAt(index);
   }
 
+  /** Whether the record `offset` is in a missing file or in known damage, even if its loss was accepted. */
+  isLost(offset: number): boolean {
+    return this.#lookup.isLost(offset);
+  }
+
   /** Bytes of the entries `from … to`; see Lookup. */
   bytesBetween(from: number, to: number): number {
     return this.#lookup.bytesBetween(from, to);

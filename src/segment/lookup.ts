@@ -76,6 +76,14 @@ export class Lookup {
     return Math.min(found, this.#tail.firstIndex - 1);
   }
 
+  /** Whether the record `offset` is in a missing file or in known damage. A record in memory is intact. */
+  isLost(offset: number): boolean {
+    if (this.#tail.findOffset(offset) >= 0) return false;
+    const segment = this.#list.withOffset(offset);
+    if (offset >= segment.end.nextOffset && this.#list.after(segment) !== null) return true;
+    return segment.damage.some(({ firstOffset, lastOffset }) => firstOffset <= offset && offset <= lastOffset);
+  }
+
   /** The first entry with append_time ≥ `ms`; lastIndex + 1 when there is none. Throws ColdError. */
   firstIndexAtTime(ms: number): number {
     const segment = this.#list.withTime(ms);
