@@ -44,7 +44,7 @@ export class ScannedRecord extends RecordReader {
 export interface Chunk {
   readonly startOffset: number;
   readonly nextOffset: number;
-  /** The term of the record before `nextOffset`, if the log can roll back and the term is known. */
+  /** The term of the record before `nextOffset`, if it is known. */
   readonly lastTerm: number | undefined;
   readonly logStart: number;
   readonly committedEnd: number;

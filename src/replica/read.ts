@@ -105,18 +105,20 @@ function hasOtherTerm(log: SegmentedLog, offset: number, term: number): boolean 
   return (termOfRecord(log, offset) ?? term) !== term;
 }
 
-/** Whether a crash can remove committed records, after which new records get their offsets. */
+/**
+ * Whether a crash can remove committed records, after which new records get their offsets. The binary protocol reports
+ * terms and checks positions only for such a log (SL-TERM-1, SL-TERM-3).
+ */
 function canRollBack({ descriptor }: LogReplica): boolean {
   return descriptor.settings.durability !== Durability.FSYNC;
 }
 
 /**
- * The term of the record before `offset`, with which a reader can detect a later rollback. Returns undefined if the log
- * cannot roll back, and 0 if that record is gone, is damaged, or is in a closed segment, which was synced. The term of
- * the last record outlasts a trim, so that the end of a stream keeps its offset.
+ * The term of the record before `offset`, with which a reader can detect a later rollback or a return to a disk
+ * snapshot. Returns 0 if that record is gone, is damaged, or is in a segment whose files are closed. The term of the
+ * last record outlasts a trim, so that the end of a stream keeps its offset.
  */
-export function termBefore(replica: LogReplica, offset: number): number | undefined {
-  if (!canRollBack(replica)) return undefined;
+export function termBefore(replica: LogReplica, offset: number): number {
   const { log, state } = replica;
   if (offset > log.nextOffset) return 0;
   if (offset <= lostBelow(replica)) return offset === state.nextOffset ? state.lastRecordTerm : 0;
@@ -126,6 +128,11 @@ export function termBefore(replica: LogReplica, offset: number): number | undefi
     if (!(error instanceof ColdError)) throw error;
     return 0;
   }
+}
+
+/** Like `termBefore`, for the responses to FETCH and SUBSCRIBE. */
+export function reportedTermBefore(replica: LogReplica, offset: number): number | undefined {
+  return canRollBack(replica) ? termBefore(replica, offset) : undefined;
 }
 
 /**

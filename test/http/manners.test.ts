@@ -30,7 +30,7 @@ test('a reader of events goes on after its last id, whatever the URL says', asyn
   await send(`${base}/resumed`, 'PUT', 'first', TEXT);
   const before = await events('resumed', '-1').last(/upToDate.*\nid: .*\n\n/);
   assert.match(before, /X-Accel-Buffering: no/);
-  assert.match(before, /data:first\nid: \w+_0+1\n\n/);
+  assert.match(before, /data:first\nid: \w+_0+1_\d+\n\n/);
   await send(`${base}/resumed`, 'POST', 'second', { ...TEXT, 'stream-closed': 'true' });
   const after = await events('resumed', '-1', `Last-Event-ID: ${lastIdIn(before)}`).last(
     /streamClosed.*\nid: .*\n/,

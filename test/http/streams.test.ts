@@ -120,7 +120,7 @@ test('events carry every byte, whatever the value holds, and say where the reade
   controller.abort();
   const [data, control] = text.split('\n\n');
   assert.match(data, /^event: data\ndata:  spaces\ndata:event: control\ndata:\ndata:\ndata:\nid: \w+$/);
-  assert.match(control, /^event: control\ndata:\{"streamNextOffset":"[0-9a-f]{16}_0{15}1","streamCursor":"\d+","upToDate":true\}\nid: \w+$/);
+  assert.match(control, /^event: control\ndata:\{"streamNextOffset":"[0-9a-f]{16}_0{15}1_\d+","streamCursor":"\d+","upToDate":true\}\nid: \w+$/);
 });
 
 const put = (log: string, headers: Record<string, string>, body?: string): Promise<Response> => fetch(`${base}/${log}`, { method: 'PUT', headers, ...(body === undefined ? {} : { body }) });

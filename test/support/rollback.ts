@@ -1,4 +1,4 @@
-// A real server whose log `clicks` has the durability `interval`, and can lose its unsynced end.
+// A real server whose log `clicks` can lose its end, in a power failure or by a return to a disk snapshot.
 import { cpSync, lstatSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Client } from '../../src/client/client.ts';
@@ -42,11 +42,26 @@ export class RollingLog {
     return log;
   }
 
+  /** Like `start`, but the log has the durability `fsync`, and `rollBack` returns to a copy of the stopped node. */
+  static async startWithSnapshot(): Promise<RollingLog> {
+    const log = new RollingLog(await serve({ listen: await freeAddress() }));
+    const { dataDir, address } = log.server;
+    await withClient(address, async (client) => {
+      await client.logs.create('clicks');
+      await append(client, ['kept']);
+    });
+    await log.server.end();
+    copyDirectory(dataDir, log.#synced);
+    log.server = await serve({ dataDir, listen: address });
+    await withClient(address, (client) => append(client, LOST));
+    return log;
+  }
+
   get address(): string {
     return this.server.address;
   }
 
-  /** Simulates a power failure. A writer appends `values` before any reader can connect again. */
+  /** Returns to the copy. A writer appends `values` before any reader can connect again. */
   async rollBack(values: readonly string[] = NEW): Promise<void> {
     const { dataDir, address } = this.server;
     await this.server.end('SIGKILL');
@@ -62,3 +77,9 @@ export class RollingLog {
     return withClient(this.address, (client) => client.positions.get('clicks', name));
   }
 }
+
+/** The ways in which a log loses its end, each with the function that starts such a log. */
+export const LOSSES = [
+  ['a power failure', () => RollingLog.start()],
+  ['a return to a snapshot', () => RollingLog.startWithSnapshot()],
+] as const;

@@ -1,6 +1,8 @@
 // /v1/logs/NAME/positions: where the readers of a log are, and how far behind.
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { withSoftFlag } from '../../wire/operations/position-list.ts';
+import { From } from '../../wire/ops.ts';
 import type { LogState } from '../../wire/session/logs.ts';
 import { answer, answerJson } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
@@ -62,8 +64,24 @@ async function put(call: Call): Promise<void> {
   if (offset > state.nextOffset) state = await logs.confirmedState({ log, logUid });
   // With a position beyond the end, later records would count as read, and dropRead would delete them.
   if (offset > state.nextOffset) throw beyondEndError(offset, state);
+  // If the log ends in the reader's term, it still has the reader's records.
+  if (prevTerm !== undefined && prevTerm !== state.lastTerm) await checkTerm(call, state, offset, prevTerm);
   await logs.putPosition(state, position, offset, expected, prevTerm);
   answerPosition(call, offset, state);
+}
+
+/**
+ * Rejects with LOG_CHANGED if the record before `offset` has another term. It uses a read, because PUT_POSITION checks
+ * the term only in a log without fsync.
+ */
+async function checkTerm({ logs }: Call, state: LogState, offset: number, prevTerm: number): Promise<void> {
+  try {
+    await logs.read(state, { from: From.OFFSET, value: offset, prevTerm }, { maxBytes: 1, waitMs: 0 });
+  } catch (error) {
+    // A position may point at records that are trimmed or damaged.
+    if (!(error instanceof ProtocolError) || error.retriable || error.status === ErrorCode.LOG_CHANGED)
+      throw error;
+  }
 }
 
 export function beyondEndError(offset: number, { nextOffset }: LogState): HttpError {

@@ -109,7 +109,11 @@ const RECORD_SCHEMAS: Properties = {
       closed: flag('True if the log is closed, so that no more records follow.'),
       ...RANGE,
     },
-    { lastTerm: count('The `prevTerm` of the next request. Only a log without fsync has it.') },
+    {
+      lastTerm: count(
+        'The `prevTerm` of the next request. Absent if the term is unknown, and in a read by key.',
+      ),
+    },
   ),
   Appended: answerOf(
     {

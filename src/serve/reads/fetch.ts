@@ -2,7 +2,7 @@
 // take queued output, or for the disk, and is judged again after each wait.
 //
 // Invariant: it is answered exactly once, unless the connection is gone.
-import { indexToServe, readCachedData, readStoredData, termBefore } from '../../replica/read.ts';
+import { indexToServe, readCachedData, readStoredData, reportedTermBefore } from '../../replica/read.ts';
 import type { DataRun } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Writer } from '../../wire/bytes.ts';
@@ -140,7 +140,7 @@ export class Fetch extends StartingRead {
 
   protected writeHead(w: Writer, offset: number): void {
     const { logStart, committedEnd } = this.replica;
-    writeReadHead(w, offset, logStart, committedEnd, this.uid, termFor(this.client, termBefore(this.replica, offset)));
+    writeReadHead(w, offset, logStart, committedEnd, this.uid, termFor(this.client, reportedTermBefore(this.replica, offset)));
   }
 }
 

@@ -3,7 +3,7 @@
 // Credit counts bytes of batches and may be overdrawn by one batch, so that it cannot deadlock. Data is read only while
 // the connection takes output, so a slow reader costs a bounded buffer. Invariant: `offset` never skips a record,
 // and at most one read is under way.
-import { indexToServe, readCachedData, readStoredData, termBefore } from '../../replica/read.ts';
+import { indexToServe, readCachedData, readStoredData, reportedTermBefore } from '../../replica/read.ts';
 import type { DataRun } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { assert } from '../../wire/assert.ts';
@@ -61,7 +61,7 @@ export class Subscription extends StartingRead {
     this.#nextIndex = indexToServe(replica, offset);
     this.#started = true;
     replica.readers.addSubscription(this);
-    const prevTerm = termFor(client, termBefore(replica, offset));
+    const prevTerm = termFor(client, reportedTermBefore(replica, offset));
     client.session.reply(
       this.id,
       Op.SUBSCRIBE,

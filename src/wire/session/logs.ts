@@ -41,7 +41,7 @@ export interface LogState extends StreamProperties {
   readonly logUid: Buffer;
   readonly logStart: number;
   readonly nextOffset: number;
-  /** The term of the record before `nextOffset`, if the log can roll back. It is 0 if it is unknown. */
+  /** The term of the record before `nextOffset`. It is 0 or absent if it is unknown. */
   readonly lastTerm?: number | undefined;
   /** The total size of the log's segments. */
   readonly bytes: number;
@@ -128,7 +128,7 @@ export interface ReadLimits {
 export interface ReadResult {
   /** The first batch may begin before this offset. */
   readonly startOffset: number;
-  /** The term of the record before `startOffset`, if the log can roll back. It is 0 if it is unknown. */
+  /** The term of the record before `startOffset`. It is 0 or absent if it is unknown. */
   readonly prevTerm?: number | undefined;
   readonly logStart: number;
   readonly committedEnd: number;

@@ -122,7 +122,7 @@ export const expectedTermTlv = tlv(11, false, u64);
 export const appendStreamRequest = layoutWithTail({ log: name, expectedOffset: u64OrNone, note: streamNote }, { logUid: logUidTlv, expectedTerm: expectedTermTlv }, 'batch');
 export type AppendStreamRequest = Values<typeof appendStreamRequest>;
 
-/** The term of the record before the end that a response reports. Only a log without fsync has it; 0 = unknown. */
+/** The term of the record before the end that a response reports. 0 = unknown. 0.10 omits it for a log with fsync. */
 export const lastTermTlv = tlv(10, false, u64);
 
 /** `epoch` and `seq`: the last accepted ones of this producer; NONE without one. */
