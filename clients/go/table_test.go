@@ -67,7 +67,11 @@ func TestATableResumesAfterEveryEvent(t *testing.T) {
 	events := readTable(t, client, "", want, nil)
 	uid := events[0].Checkpoint[:32]
 	for index, offset := range []string{"0", "1", "3", "4", "5"} {
-		wantEqual(t, events[index].Checkpoint, uid+":"+offset)
+		term := ":1"
+		if index == 0 {
+			term = ""
+		}
+		wantEqual(t, events[index].Checkpoint, uid+":"+offset+term)
 		readTable(t, client, events[index].Checkpoint, want[min(index+1, 4):], nil)
 	}
 	for _, foreign := range []string{uid + ":6", strings.Repeat("0", 32) + ":1"} {

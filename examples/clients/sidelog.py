@@ -3167,6 +3167,13 @@ def range_request(log: str, pin: bytes) -> Request[FetchResponse]:
     return request
 
 
+def term_check_request(log: str, offset: int, pin: bytes, prev_term: int) -> Request[FetchResponse]:
+    """A read that does not wait for records. It gets LOG_CHANGED if the previous record has another term."""
+    request = _fetch(log, _FROM_OFFSET_read, offset, pin, 0, prev_term)
+    request.patience = math.inf
+    return request
+
+
 def follow_page(
     read_ahead: ReadAhead, log: str, offset: int, pin: bytes, prev_term: int
 ) -> Operation[FetchResponse]:
@@ -5479,9 +5486,9 @@ class _LogRange(NamedTuple):
     start: int
     end: int
     pin: bytes
-    can_roll_back: bool = False
     last_term: int = 0  # of the record before `end`, or 0 if it is unknown
     is_loading: bool = False
+    is_replaced: bool = False  # the record before the reader's offset has another term
 
 
 # The log's range at a start, the next batches, or None if the reader must start again.
@@ -5501,7 +5508,7 @@ class TableState:
             "",
             "",
         )  # the term and checkpoint of `_records`
-        self._is_started = self._must_reset = self._can_roll_back = self._is_loading = False
+        self._is_started = self._must_reset = self._is_loading = False
         self._caught_up_at: int | None = None  # None after the event
         self._batches, self._at = b"", 0
         self._records: deque[Record] = deque()
@@ -5557,7 +5564,7 @@ class TableState:
                 self._term = 0
             if self._offset == response.end:
                 self._term = self._term or response.last_term
-            self._can_roll_back, self._is_loading = response.can_roll_back, response.is_loading
+            self._is_loading = response.is_loading
             self._is_started, self._caught_up_at = True, response.end
 
     def _find_range(self) -> Operation[_LogRange | None]:
@@ -5570,13 +5577,16 @@ class TableState:
         if is_loading is False:  # the mirror may have finished its load after the first read
             at_end = yield from send(range_request(self._log, at_end.pin))
         start, end, term = at_end.log_start, at_end.committed_end, at_end.prev_term
-        found = _LogRange(start, end, at_end.pin, term is not None, term or 0, bool(is_loading))
+        found = _LogRange(start, end, at_end.pin, term or 0, bool(is_loading))
         if found.start > 0 and not is_compacted:
             message = (
                 f"the log {self._log} is not compacted, and its records before offset {found.start} were "
                 "deleted, so a table could lack keys: read a compacted log, or use consume"
             )
             raise refusal(Code.INVALID_ARGUMENT, message)
+        # At the log's end, the reader would report that it has caught up before a read checks the term.
+        if self._term and self._offset == found.end and self._can_resume(found):
+            found = found._replace(is_replaced=(yield from self._is_replaced()))
         # A reader that has state needs the tombstones below the table start.
         if not is_compacted or self._can_resume(found):
             return found
@@ -5592,11 +5602,17 @@ class TableState:
         later = yield from send(range_request(self._log, retained.pin))
         return retained._replace(start=max(table_start, later.log_start), end=later.committed_end)
 
+    def _is_replaced(self) -> Operation[bool]:
+        try:
+            yield from send(term_check_request(self._log, self._offset, self._pin, self._term))
+        except Refused as error:
+            if error.code != Code.LOG_CHANGED:
+                raise
+            return True
+        return False
+
     def _can_resume(self, found: _LogRange) -> bool:
-        # At the log's end, the reader would report that it has caught up before a read checks the term.
-        if self._offset == found.end and self._term and found.last_term not in (0, self._term):
-            return False
-        return found.pin == self._pin and found.start <= self._offset <= found.end
+        return not found.is_replaced and found.pin == self._pin and found.start <= self._offset <= found.end
 
     def _table_kind(self, pin: bytes) -> Operation[tuple[bool, bool | None]]:
         request = table_kind_request(self._log, pin)
@@ -5628,7 +5644,7 @@ class TableState:
 
     def _checkpoint_parts(self, term: int) -> tuple[str, str]:
         """Returns the text before and after a checkpoint's offset."""
-        return f"{uid_of_pin(self._pin).hex()}:", f":{term}" if self._can_roll_back and term else ""
+        return f"{uid_of_pin(self._pin).hex()}:", f":{term}" if term else ""
 
 
 def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int, int]:

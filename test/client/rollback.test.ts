@@ -1,4 +1,4 @@
-// The TypeScript client's readers after a log has lost its unsynced end, and new records have reused the offsets.
+// The TypeScript client's readers after a log has lost its end, and new records have reused the offsets.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import type { Client, TableEvent } from '../../src/client/client.ts';
 import { withClient } from '../support/clients.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { append, copyDirectory, LOST, NEW, RollingLog } from '../support/rollback.ts';
+import { append, copyDirectory, LOSSES, LOST, NEW, RollingLog } from '../support/rollback.ts';
 import { endAll, serve, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('client/rollback');
@@ -99,18 +99,19 @@ test('a subscription through a node without a replica fails, although it stays c
   });
 });
 
-for (const values of [NEW, NEW.slice(0, 3)]) {
-  test(`a table's checkpoint causes a reset if ${values.length} records replace the last 3`, async () => {
-    const log = await RollingLog.start();
-    const { checkpoint } = await withClient(log.address, (client) => loadTable(client));
-    await log.rollBack(values);
-    await withClient(log.address, async (client) => {
-      const reloaded = await loadTable(client, checkpoint);
-      assert.equal(reloaded.seen, ['reset', 'kept', ...values]);
-      assert.equal(await loadTable(client, reloaded.checkpoint), { ...reloaded, seen: [] });
+for (const [loss, start] of LOSSES)
+  for (const values of [NEW, NEW.slice(0, 3)]) {
+    test(`a table's checkpoint causes a reset if ${values.length} records replace the last 3 (${loss})`, async () => {
+      const log = await start();
+      const { checkpoint } = await withClient(log.address, (client) => loadTable(client));
+      await log.rollBack(values);
+      await withClient(log.address, async (client) => {
+        const reloaded = await loadTable(client, checkpoint);
+        assert.equal(reloaded.seen, ['reset', 'kept', ...values]);
+        assert.equal(await loadTable(client, reloaded.checkpoint), { ...reloaded, seen: [] });
+      });
     });
-  });
-}
+  }
 
 test('after a reported rollback, the end that a fetch at `next` returns can be stored', async () => {
   const log = await RollingLog.start();

@@ -7,7 +7,7 @@ import { Prefix } from '../features/bucket/processes.ts';
 import { withClient } from '../support/clients.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { proxyTo } from '../support/proxy.ts';
-import { append, copyDirectory, NEW, RollingLog } from '../support/rollback.ts';
+import { append, copyDirectory, LOSSES, NEW, RollingLog } from '../support/rollback.ts';
 import { S3Mock } from '../support/s3-mock.ts';
 import {
   BUILT,
@@ -96,23 +96,24 @@ test('a position after lost records is not stored', async () => {
   assert.is(await log.position('reader'), null);
 });
 
-for (const values of [NEW, NEW.slice(0, 3)]) {
-  test(`a table is reset if ${values.length} records replace the 3 that it has read`, async () => {
-    if (!hasToolchains()) return;
-    const log = await RollingLog.start();
-    const running = await startBoth(log.address, 'read_table', '');
-    for (const reader of running) await reader.says('caught up');
-    const writers = await startBoth(log.address, 'last_checkpoint', '');
-    const [[checkpoint], [other]] = await Promise.all(writers.map((writer) => writer.endsWith(0)));
-    assert.is(other, checkpoint);
-    await log.rollBack(values);
-    const expected = ['reset 0', ...['kept', ...values].map((value) => `${value}=${value}`), 'caught up'];
-    for (const reader of [...running, ...(await startBoth(log.address, 'read_table', checkpoint))]) {
-      await eventually(() => reader.lines.at(-1) === 'caught up' && !reader.lines.at(-2)?.includes('lost'));
-      assert.equal(reader.lines.slice(-expected.length), expected);
-    }
-  });
-}
+for (const [loss, start] of LOSSES)
+  for (const values of [NEW, NEW.slice(0, 3)]) {
+    test(`a table is reset if ${values.length} records replace the 3 that it has read (${loss})`, async () => {
+      if (!hasToolchains()) return;
+      const log = await start();
+      const running = await startBoth(log.address, 'read_table', '');
+      for (const reader of running) await reader.says('caught up');
+      const writers = await startBoth(log.address, 'last_checkpoint', '');
+      const [[checkpoint], [other]] = await Promise.all(writers.map((writer) => writer.endsWith(0)));
+      assert.is(other, checkpoint);
+      await log.rollBack(values);
+      const expected = ['reset 0', ...['kept', ...values].map((value) => `${value}=${value}`), 'caught up'];
+      for (const reader of [...running, ...(await startBoth(log.address, 'read_table', checkpoint))]) {
+        await eventually(() => reader.lines.at(-1) === 'caught up' && !reader.lines.at(-2)?.includes('lost'));
+        assert.equal(reader.lines.slice(-expected.length), expected);
+      }
+    });
+  }
 
 /** Starts the readers. The result appends two records, and checks everything that each reader has printed. */
 async function startRounds(client: Client, to: string): Promise<() => Promise<number>> {

@@ -32,6 +32,13 @@ const CHANGED_BEHAVIOR = [
     "'clicks', '--position', 'stored'",
   ],
   ['test/libraries/examples/foreign.ts', "log.position('reader'), null", "log.position('stored'), 0"],
+  // Since 0.11, the table checkpoints of a log with fsync end with a term. The manual does not give their format.
+  ['clients/go/table_test.go', 'events[index].Checkpoint, uid+', 'events[index].Checkpoint[:34], uid+'],
+  [
+    'clients/python/tests/test_table.py',
+    '[event.checkpoint for event in events] ==',
+    '[event.checkpoint[:34] for event in events] ==',
+  ],
   // Since 0.11, a guard replaces the warning about a field that an input has lost.
   ...['an_excluded_field_causes_one_warning', 'nan_in_a_model_is_refused_or_reported'].map((name) => [
     'clients/python/tests/long/test_task_values.py',

@@ -55,7 +55,8 @@ def test_every_checkpoint_resumes_after_its_event(client, log):
     expected = ["reset", (b"a", b"1"), (b"", b""), (b"a", None), "caught_up"]
     assert list(map(summary, events)) == expected
     uid = client.describe_log(log).uid
-    assert [event.checkpoint for event in events] == [f"{uid}:{offset}" for offset in (0, 1, 3, 4, 5)]
+    after_records = [f"{uid}:{offset}:1" for offset in (1, 3, 4, 5)]
+    assert [event.checkpoint for event in events] == [f"{uid}:0", *after_records]
     for index, event in enumerate(events):
         assert summaries(client.read_table(log, event.checkpoint)) == expected[min(index + 1, 4) :]
     for foreign in (f"{uid}:6", f"{'0' * 32}:1"):

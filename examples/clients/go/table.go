@@ -84,27 +84,25 @@ func isReplaced(err error) bool { return errors.Is(err, LogChanged) || errors.Is
 // log's start, and have no gap. Compaction commits its copies before it moves either offset, so the records up to any
 // later end contain every key.
 type tableReader struct {
-	client      *Client
-	log         string
-	each        func(TableEvent) error
-	closings    uint64
-	pause       time.Duration
-	uid         []byte // of the log that the application's state comes from, or nil
-	next        uint64
-	term        uint64 // of the record before next, or 0 if it is unknown
-	canRollBack bool   // checkpoints need the term
-	isLoading   bool   // the log is a mirror that was loading when the reader started
-	isBehind    bool   // TableCaughtUp is still due
-	end         uint64 // the log's end when the reader started
+	client    *Client
+	log       string
+	each      func(TableEvent) error
+	closings  uint64
+	pause     time.Duration
+	uid       []byte // of the log that the application's state comes from, or nil
+	next      uint64
+	term      uint64 // of the record before next, or 0 if it is unknown
+	isLoading bool   // the log is a mirror that was loading when the reader started
+	isBehind  bool   // TableCaughtUp is still due
+	end       uint64 // the log's end when the reader started
 }
 
 // A tablePage is the response to a FETCH.
 type tablePage struct {
-	uid         []byte // nil if the request has named it
-	start, end  uint64 // of the log
-	batches     *reader
-	prevTerm    uint64 // of the record before the read's start, or 0 if it is unknown
-	canRollBack bool
+	uid        []byte // nil if the request has named it
+	start, end uint64 // of the log
+	batches    *reader
+	prevTerm   uint64 // of the record before the read's start, or 0 if it is unknown
 }
 
 // findRange identifies the log with an empty read at its end, and checks that it has every key. Unless the reader
@@ -120,6 +118,10 @@ func (t *tableReader) findRange(ctx context.Context) (tablePage, error) {
 		kept, err = t.fetch(ctx, fetchPayload(t.log, fromEnd, 0, 0, critical(tlvLogUID, uid)), 0)
 		kept.uid = uid
 	}
+	// At the log's end, the reader would report that it has caught up before a read checks the term.
+	if err == nil && t.term != 0 && t.next == kept.end && t.canResume(kept) {
+		err = t.checkTerm(ctx)
+	}
 	switch {
 	case err != nil:
 		return kept, err
@@ -131,6 +133,17 @@ func (t *tableReader) findRange(ctx context.Context) (tablePage, error) {
 		return kept, nil
 	}
 	return t.fromTableStart(ctx, kept)
+}
+
+// checkTerm discards the reader's progress if the log no longer has the record before it with the same term.
+func (t *tableReader) checkTerm(ctx context.Context) error {
+	pin := withPrevTerm(critical(tlvLogUID, t.uid), t.term)
+	_, err := t.fetch(ctx, fetchPayload(t.log, fromOffset, t.next, 0, pin), 0)
+	if errors.Is(err, LogChanged) || errors.Is(err, OffsetOutOfRange) {
+		t.uid = nil
+		return nil
+	}
+	return err
 }
 
 // describe also sets isLoading.
@@ -164,16 +177,11 @@ func (t *tableReader) fromTableStart(ctx context.Context, kept tablePage) (table
 }
 
 func (t *tableReader) canResume(kept tablePage) bool {
-	// At the log's end, the reader would report that it has caught up before a read checks the term.
-	if t.next == kept.end && t.term != 0 && kept.prevTerm != 0 && t.term != kept.prevTerm {
-		return false
-	}
 	return bytes.Equal(t.uid, kept.uid) && t.next >= kept.start && t.next <= kept.end
 }
 
 // follow never returns nil.
 func (t *tableReader) follow(ctx context.Context, kept tablePage) error {
-	t.canRollBack = kept.canRollBack
 	if !t.canResume(kept) {
 		t.uid, t.next, t.term = kept.uid, kept.start, 0
 		if err := t.emit(ctx, TableReset, Record{}); err != nil {
@@ -238,7 +246,7 @@ func (t *tableReader) emit(ctx context.Context, kind TableEventType, record Reco
 		return err
 	}
 	checkpoint := hex.EncodeToString(t.uid) + ":" + strconv.FormatUint(t.next, 10)
-	if t.canRollBack && t.term != 0 {
+	if t.term != 0 {
 		checkpoint += ":" + strconv.FormatUint(t.term, 10)
 	}
 	return t.each(TableEvent{kind, record, checkpoint, kind == TableCaughtUp && t.isLoading})
@@ -251,7 +259,7 @@ func (t *tableReader) fetch(ctx context.Context, payload message, wait time.Dura
 		page.start, page.end = answer.u64(), answer.u64()
 		ext := answer.ext()
 		page.uid = bytes.Clone(ext[tlvLogUID])
-		page.prevTerm, page.canRollBack = reportedTerm(ext)
+		page.prevTerm, _ = reportedTerm(ext)
 		page.batches = &reader{rest: answer.rest}
 	}
 	err = t.call(ctx, r)

@@ -7,7 +7,7 @@ export interface Checkpoint {
   /** Hex. */
   readonly logUid: string;
   readonly nextOffset: number;
-  /** The term of the record before `nextOffset`. Only the checkpoints of a log without fsync have it. */
+  /** The term of the record before `nextOffset`, if the reader knew it. */
   readonly prevTerm: number | undefined;
 }
 

@@ -2,7 +2,7 @@
 //
 // Invariant: the range's end is read after its start, from the same log. The server commits its copies before it trims
 // or moves the table start, so the range contains the latest record of every key that has a value.
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { fetchRequest, fetchResponse } from '../../wire/messages.ts';
 import { DESCRIBE_BUDGET } from '../../wire/operations/budget.ts';
 import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
@@ -25,8 +25,6 @@ export interface TableRange {
   readonly resumes: boolean;
   /** The term of the record before `start`, if the checkpoint has it. */
   readonly prevTerm?: number | undefined;
-  /** True if a crash can remove the log's newest records, so checkpoints need a term. */
-  readonly canRollBack: boolean;
   /** True if the log is a mirror that has not finished loading its table. */
   readonly isLoading: boolean;
 }
@@ -55,15 +53,14 @@ export async function findTableRange(
       'could lack keys: read a compacted log, or use subscribe';
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
-  const identity = { logUid: ref.logUid!.toString('hex'), canRollBack: atEnd.prevTerm !== undefined };
+  const logUid = ref.logUid!.toString('hex');
   const isLoading = settings?.mirrorLoading === true;
-  const retained = { ...identity, isLoading, start: logStart, end: committedEnd, resumes: false };
+  const retained = { logUid, isLoading, start: logStart, end: committedEnd, resumes: false };
   // A reader that has state needs the tombstones below the table start.
   if (checkpoint !== null && contains(retained, checkpoint)) {
     const { nextOffset, prevTerm } = checkpoint;
     // At the log's end, the reader would report that it has caught up before its subscription checks the term.
-    const isLost =
-      nextOffset === committedEnd && prevTerm !== undefined && (atEnd.prevTerm || prevTerm) !== prevTerm;
+    const isLost = nextOffset === committedEnd && (await isReplaced(context, ref, checkpoint, signal));
     if (!isLost) return { ...retained, start: checkpoint.nextOffset, resumes: true, prevTerm };
   }
   if (!isCompacted) return retained;
@@ -71,6 +68,23 @@ export async function findTableRange(
   if (tableStart <= logStart) return retained;
   const later = await invoke(context, FETCH, { ...ref, ...READ_END }, { signal });
   return { ...retained, start: Math.max(tableStart, later.logStart), end: later.committedEnd };
+}
+
+/** Whether the log no longer has the record before the checkpoint with the checkpoint's term. */
+async function isReplaced(
+  context: ClientContext,
+  ref: { log: string; logUid: Buffer | undefined },
+  { nextOffset: offset, prevTerm }: Checkpoint,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (prevTerm === undefined) return false;
+  try {
+    await invoke(context, FETCH, { ...ref, ...READ_END, ...readStart({ offset }), prevTerm }, { signal });
+    return false;
+  } catch (error) {
+    if (hasCode(error, ErrorCode.LOG_CHANGED) || hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) return true;
+    throw error;
+  }
 }
 
 function contains({ logUid, start, end }: TableRange, checkpoint: Checkpoint): boolean {

@@ -101,8 +101,7 @@ export class TableReader implements AsyncIterable<TableEvent> {
 
   #takeRecord(): IteratorYieldResult<TableEvent> {
     const record = this.#records[this.#index++]!;
-    const { logUid, canRollBack } = this.#source;
-    const checkpoint = formatCheckpoint(logUid, record.offset + 1, canRollBack ? record.term : undefined);
+    const checkpoint = formatCheckpoint(this.#source.logUid, record.offset + 1, record.term);
     return { done: false, value: { type: 'record', record, checkpoint } };
   }
 }

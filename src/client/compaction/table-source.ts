@@ -29,8 +29,6 @@ const NEEDS_RESET: ReadonlySet<number> = new Set([
 export class TableSource {
   /** The uid (hex) of the log that the last event came from. */
   logUid = '';
-  /** Whether that log's checkpoints need a term. */
-  canRollBack = false;
   isClosed = false;
   /** Whether each range waits until a mirror has loaded its table. */
   waitsForLoad = false;
@@ -88,7 +86,7 @@ export class TableSource {
   }
 
   async *#follow(range: TableRange): AsyncGenerator<TableChunk, undefined> {
-    const { logUid, start: offset, end, resumes, prevTerm, canRollBack } = range;
+    const { logUid, start: offset, end, resumes, prevTerm } = range;
     // The client's own pins would refuse a log that was restored or recreated.
     const options = { from: { offset }, logUid, prevTerm, isTolerant: true };
     const link = this.#link.current;
@@ -96,7 +94,6 @@ export class TableSource {
     const subscription = new Subscription(link, new LogPins(), this.#log, options, way);
     this.#subscription = subscription;
     this.logUid = logUid;
-    this.canRollBack = canRollBack;
     if (!resumes) yield { type: 'reset', checkpoint: formatCheckpoint(logUid, offset) };
     const caughtUp = { type: 'caughtUp', ...(range.isLoading && { loading: true }) } as const;
     let isBehind = offset < end;
@@ -106,8 +103,7 @@ export class TableSource {
       this.#pauses.reset();
       if (this.joinsBatches) addReadyRecords(batch, subscription, isBehind ? end : Infinity);
       const records = batch.every(hasKey) ? batch : batch.filter(hasKey);
-      const term = canRollBack ? subscription.lastTerm : undefined;
-      const checkpoint = formatCheckpoint(logUid, subscription.nextOffset, term);
+      const checkpoint = formatCheckpoint(logUid, subscription.nextOffset, subscription.lastTerm);
       if (records.length > 0 && !this.isClosed) yield { type: 'records', records, checkpoint };
       if (!isBehind || subscription.nextOffset < end || this.isClosed) continue;
       isBehind = false;

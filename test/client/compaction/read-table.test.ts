@@ -36,7 +36,7 @@ test('a reader resets, gets the records that have a key, catches up once, and th
   const cache = new Cache(client, 'plain', { checkpoint: null });
   assert.equal([await cache.next(), cache.checkpoint], ['reset', `${logUid}:0`]);
   await write(client, 'plain', 'c=3');
-  assert.equal([await cache.until(), cache.checkpoint], ['a=1 b= a caughtUp', `${logUid}:5`]);
+  assert.equal([await cache.until(), cache.checkpoint], ['a=1 b= a caughtUp', `${logUid}:5:1`]);
   await write(client, 'plain', 'd=4');
   assert.is(await cache.until('d=4'), 'c=3 d=4');
   await create('empty');
@@ -69,7 +69,7 @@ test('chunks have one event and one checkpoint for each batch that has a key', a
     seen.push(chunk.type === 'records' ? chunk.records.length : chunk.type, chunk.checkpoint);
     if (chunk.type === 'caughtUp') reader.close();
   }
-  assert.equal(seen, ['reset', `${logUid}:0`, 2, `${logUid}:3`, 'caughtUp', `${logUid}:4`]);
+  assert.equal(seen, ['reset', `${logUid}:0`, 2, `${logUid}:3:1`, 'caughtUp', `${logUid}:4:1`]);
   assert.throws(() => reader.chunks(), /iterated once/);
 });
 

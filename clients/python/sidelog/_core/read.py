@@ -268,6 +268,13 @@ def range_request(log: str, pin: bytes) -> Request[FetchResponse]:
     return request
 
 
+def term_check_request(log: str, offset: int, pin: bytes, prev_term: int) -> Request[FetchResponse]:
+    """A read that does not wait for records. It gets LOG_CHANGED if the previous record has another term."""
+    request = _fetch(log, _FROM_OFFSET, offset, pin, 0, prev_term)
+    request.patience = math.inf
+    return request
+
+
 def follow_page(
     read_ahead: ReadAhead, log: str, offset: int, pin: bytes, prev_term: int
 ) -> Operation[FetchResponse]:
