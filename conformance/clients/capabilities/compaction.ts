@@ -74,14 +74,17 @@ export const COMPACTION_CHECKS: Checks = {
     const { logUid } = await t.admin.logs.create(t.log);
     await t.admin.produce(t.log, [{ key: 'a', value: '1' }, { value: 'keyless' }]);
     await t.admin.produce(t.log, { key: 'a', value: null });
+    const { term } = (await t.admin.fetch(t.log, { from: { offset: 0 } })).records[0]!;
     const events = [
       { type: 'reset', checkpoint: `${logUid}:0` },
-      { type: 'record', checkpoint: `${logUid}:1`, key: 'a', value: '1' },
-      { type: 'record', checkpoint: `${logUid}:3`, key: 'a', value: null },
-      { type: 'caught_up', checkpoint: `${logUid}:3` },
+      { type: 'record', checkpoint: `${logUid}:1:${term}`, key: 'a', value: '1' },
+      { type: 'record', checkpoint: `${logUid}:3:${term}`, key: 'a', value: null },
+      { type: 'caught_up', checkpoint: `${logUid}:3:${term}` },
     ];
     await t.call('read_table', {}, { events });
     await t.call('read_table', { checkpoint: `${logUid}:1` }, { events: events.slice(2) });
+    await t.call('read_table', { checkpoint: `${logUid}:1:${term}` }, { events: events.slice(2) });
+    await t.call('read_table', { checkpoint: `${logUid}:3:${term + 1}` }, { events });
     await t.call('read_table', { checkpoint: `${logUid}:4` }, { events });
     await t.admin.logs.trim(t.log, 2);
     await t.refuses('read_table', {}, 'INVALID_ARGUMENT');
