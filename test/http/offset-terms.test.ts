@@ -120,6 +120,16 @@ test('offsets stay valid after restarts, in closed segments, and after a trim', 
   for (const token of tokens) assert.is(await putPosition(server, token), 200);
 });
 
+test('a reader beyond the end is not advised to continue there, where it could skip records', async () => {
+  const server = await serve();
+  await send(server, '', { method: 'PUT' });
+  for (const path of ['stream/clicks?offset=9', 'logs/clicks/records?from=9']) {
+    const response = await fetch(`http://${server.address}/v1/${path}`, { headers: HEADERS });
+    assert.is(response.status, 400);
+    assert.match(await response.text(), /has lost records: begin again with (offset=-1|from=earliest)/);
+  }
+});
+
 test('an offset stays the same after a start from a bucket', async () => {
   const mock = await S3Mock.start();
   try {

@@ -75,11 +75,14 @@ function readStream({ logs }: Call, state: LogState, start: ReadStart, limits: R
   });
 }
 
-/** An offset beyond the end is the client's mistake; one before the start was right once. */
+/** An offset beyond the end is a mistake or follows a rollback; one before the start was right once. */
 export function rangeError(error: unknown, offset: number, beginning: string): unknown {
   if (!hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) return error;
   const { logStart, committedEnd } = error.detail.range!;
   const facts = { code: error.code, details: { logStart, committedEnd } };
-  if (offset > committedEnd) return new HttpError(400, `the log ends at ${committedEnd}: read from there`, {}, facts);
+  if (offset > committedEnd) {
+    const advice = `if you had reached that offset, the log has lost records: begin again with ${beginning}`;
+    return new HttpError(400, `the log ends at ${committedEnd}, before offset ${offset}; ${advice}`, {}, facts);
+  }
   return new HttpError(410, `the records before ${logStart} were deleted: begin again with ${beginning}`, {}, facts);
 }
