@@ -116,9 +116,11 @@ function canRollBack({ descriptor }: LogReplica): boolean {
 /**
  * The term of the record before `offset`, with which a reader can detect a later rollback or a return to a disk
  * snapshot. Returns 0 if that record is gone, is damaged, or is in a segment whose files are closed. The term of the
- * last record outlasts a trim, so that the end of a stream keeps its offset.
+ * last record outlasts a trim, so that the end of a stream keeps its offset. Returns undefined for a log with fsync and
+ * several voters, because only a sole voter's term jumps past those of the records that a snapshot lacks.
  */
-export function termBefore(replica: LogReplica, offset: number): number {
+export function termBefore(replica: LogReplica, offset: number): number | undefined {
+  if (!canRollBack(replica) && replica.group.core.config.config.voters.length > 1) return undefined;
   const { log, state } = replica;
   if (offset > log.nextOffset) return 0;
   if (offset <= lostBelow(replica)) return offset === state.nextOffset ? state.lastRecordTerm : 0;

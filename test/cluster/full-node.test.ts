@@ -47,7 +47,7 @@ async function check(cluster, folder) {
     20_000,
   );
   const stream = await fetch(`http://${full.address}/v1/stream/default?offset=now`);
-  assert.match(stream.headers.get('stream-next-offset'), /_0*25_\d+$/);
+  assert.match(stream.headers.get('stream-next-offset'), /_0*25$/);
   const backup = await run(['backup', join(temporaryFolder(), 'backup'), '--data-dir', full.dataDir]);
   assert.is(backup.code, 1);
   assert.match(backup.stderr, 'the disk of this node is full');

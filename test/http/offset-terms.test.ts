@@ -86,24 +86,24 @@ async function assertValidAfterDamage(dataDir: string, tokens: string[]): Promis
   }
 }
 
-test('every node reports the same offset and checks its term, also after a failover', async () => {
+test('every node reports the term while the log has one voter, and accepts it afterwards', async () => {
   const cluster = await TestCluster.start(3);
-  await cluster.nodes[0].ask((client) => client.logs.create('clicks'));
-  const leader = await cluster.leaderOf('clicks');
-  const followers = cluster.nodes.filter((node) => node !== leader);
-  const end = await append(followers[0], 'one');
+  await cluster.nodes[0].ask((client) => client.logs.create('clicks', { replication: 1 }));
+  const end = await append(cluster.nodes[1], 'one');
   assert.match(end, /^[0-9a-f]{16}_0{15}1_\d+$/);
   for (const node of cluster.nodes) {
     await assertEnd(node, end);
     assert.equal([await putPosition(node, `${end}0`), await putPosition(node, end)], [410, 200]);
   }
+  await cluster.nodes[0].ask((client) => client.logs.alter('clicks', { replication: 3 }));
+  await cluster.voters('clicks', 3);
+  const leader = await cluster.leaderOf('clicks');
+  const followers = cluster.nodes.filter((node) => node !== leader);
   await leader.end('SIGKILL');
-  for (const node of followers) {
-    await until(async () => (await putPosition(node, end)) === 200);
-    await assertEnd(node, end);
-  }
+  for (const node of followers) await until(async () => (await putPosition(node, end)) === 200);
   const headers = { ...HEADERS, 'Stream-Expected-Offset': end };
   const next = await offsetOf(followers[0], '', { method: 'POST', body: 'two', headers });
+  assert.match(next, /^[0-9a-f]{16}_0{15}2$/);
   assert.is(await offsetOf(followers[1], `?offset=${end}`), next);
 });
 

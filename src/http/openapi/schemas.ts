@@ -111,7 +111,7 @@ const RECORD_SCHEMAS: Properties = {
     },
     {
       lastTerm: count(
-        'The `prevTerm` of the next request. Absent if the term is unknown, and in a read by key.',
+        'The `prevTerm` of the next request. Absent if the term is unknown, in a log with fsync and several voters, and in a read by key.',
       ),
     },
   ),

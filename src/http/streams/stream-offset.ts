@@ -2,7 +2,7 @@
 //
 // An offset names the log by the beginning of its log_uid, then the record: 3f0c9a1be2d45a77_0000000000000042. So a
 // client that comes back to a log which was deleted and made again is told, instead of reading on in another one.
-// The term of the previous record follows, so a client is also told of a rollback or a return to a disk snapshot.
+// The term of the previous record may follow, so a client is also told of a rollback or a return to a disk snapshot.
 import { U64_MAX } from '../../wire/limits.ts';
 import type { LogState } from '../../wire/session/logs.ts';
 import type { StreamProperties } from '../../wire/streams/stream.ts';
