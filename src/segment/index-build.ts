@@ -49,12 +49,17 @@ export function firstBatchMs(bytes: Buffer, size: number): number {
 /** Makes a new index file in place of the old one and fills it. Rejects with DiskError. */
 export async function buildIndex(options: BuildOptions): Promise<OffsetIndex> {
   const { disk, segment, final } = options;
-  if (segment.firstMs === NONE) {
+  let { firstMs } = segment;
+  if (firstMs === NONE) {
     // The first batch is damaged, and with it the base of all times. So it is guessed, with room for later ones.
-    segment.firstMs = Math.max(segment.appendTimeBefore, final.appendTime - Math.floor(U32_MAX / 2));
-    segment.isFirstMsGuessed = true;
+    firstMs = Math.max(segment.appendTimeBefore, final.appendTime - Math.floor(U32_MAX / 2));
+    // A pending truncation drops this index. With a first time, the segment would no longer count as empty.
+    if (!segment.wasEmptied) {
+      segment.firstMs = firstMs;
+      segment.isFirstMsGuessed = true;
+    }
   }
-  const { indexPath, firstIndex, firstOffset, firstMs } = segment;
+  const { indexPath, firstIndex, firstOffset } = segment;
   const make = options.isDeferred === true ? OffsetIndex.deferred : OffsetIndex.create;
   const index = await make(disk, options.guide?.path ?? indexPath, firstIndex, firstOffset, firstMs);
   index.cache = options.blocks ?? null;

@@ -298,7 +298,10 @@ export class Tail {
     const last = this.slabs[this.slabs.length - 1];
     if (last !== undefined && last.endIndex > from) last.cut(from);
     // The first batch will be another one, and its time is the base of the index's times.
-    if (end.index < segment.firstIndex) segment.firstMs = NONE;
+    if (end.index < segment.firstIndex) {
+      segment.firstMs = NONE;
+      segment.wasEmptied = true;
+    }
     this.cutCount++;
     this.#durableIndex = Math.min(this.#durableIndex, end.index);
     this.#segmentComplete = false;
