@@ -1,7 +1,6 @@
 // A truncation empties a segment while an earlier one, or a read, is still building that segment's index.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { suite } from 'uvu';
-import * as assert from 'uvu/assert';
 import { SimDisk } from '../support/sim-disk.ts';
 import { batchOf, createLog, expectHolds, Model, openLog } from './support.ts';
 
