@@ -157,7 +157,8 @@ const longRunFaults = [
     'reconnects-slow-down',
     'endurance/reconnects',
     'network, address, err := parseAddress(text)',
-    'if BUG && count("dial") > 8 { time.Sleep(2 * time.Second) }; $&',
+    // The case tolerates more delay on a busy machine, so a shorter pause can pass.
+    'if BUG && count("dial") > 8 { time.Sleep(4 * time.Second) }; $&',
   ),
   at('request')(
     'backoff-never-reset',
