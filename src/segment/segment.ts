@@ -29,7 +29,7 @@ export class Segment {
   state: SegmentState = SegmentState.PLANNED;
   /** append_time of its first batch, the base of its index; NONE while it has none. */
   firstMs = NONE;
-  /** A truncation has removed all entries, although the file may still have them. The next batch sets `firstMs`. */
+  /** A truncation has removed all entries, which the file may still have. It matters only while `firstMs` is NONE. */
   wasEmptied = false;
   /** The first batch was damaged when `firstMs` was needed. */
   isFirstMsGuessed = false;

@@ -9,7 +9,7 @@ import { NO_NOTE } from '../../src/wire/streams/stream.ts';
 import { groupCalls } from '../features/groups/calls.ts';
 import { records } from '../replica/support.ts';
 import { ADMIN } from '../sim/delivery/stage.ts';
-import { partOf, Story } from '../sim/story.ts';
+import { kill, partOf, replicaOn, Story } from '../sim/story.ts';
 
 const test = suite('cluster/passed-appends');
 const LIMIT_BYTES = 50_000;
@@ -85,6 +85,28 @@ test('an append that waits at a leader whose disk hangs goes to the next leader,
   await story.finish(appending);
   assert.is.not(story.leaderOf('default'), leader);
   assert.is((await story.read(follower, 'default')).filter((record) => record.endsWith(':passed')).length, 1);
+});
+
+test('a restarted node passes appends on while it replays its replica, and its readers then see them', async () => {
+  const { story, follower } = await settled();
+  await story.produce(follower, 'default', 'before');
+  const folder = `logs/${story.cluster.catalog!.named('default')!.uid}/`;
+  kill(follower);
+  // Each operation is too short for the disk to count as stuck.
+  follower.delayDisk = ({ path }, proceed) => {
+    if (!path.startsWith(folder)) return false;
+    follower.process.later(400_000, proceed);
+    return true;
+  };
+  follower.start();
+  await story.until(() => follower.node?.directory.find('default')?.here?.changing != null);
+  await story.produce(follower, 'default', 'native');
+  await story.finish(appendTyped(follower, 'typed'));
+  assert.is(replicaOn(follower, 'default'), null);
+  const reading = follower.service.open(ADMIN).describe({ log: 'default' });
+  follower.delayDisk = null;
+  assert.is((await story.finish(reading)).committedEnd, 3);
+  assert.equal(await story.read(follower, 'default'), ['0:before', '1:native', '2:typed']);
 });
 
 test('the status reports a node whose clients stay paused, and no longer once they resume', async () => {

@@ -60,6 +60,8 @@ export class LogSlot {
   sleep: ClosedFollower | null = null;
   /** Set while it is being opened, closed, altered or retired. The next change waits for it. */
   changing: Promise<void> | null = null;
+  /** Monotonic milliseconds when the current opening began; Infinity if the files are not being opened. */
+  openingSinceMs = Infinity;
   /** Set once its end is on disk. The slot is not used after that. */
   ended: Ending | null = null;
   /** Why it could not be opened; it is not tried again before the node restarts. '' = it can be opened. */
@@ -319,6 +321,7 @@ export class LogOpener {
       return slot.failTasks(ErrorCode.OVERLOADED, `${this.#options.limit} logs are in use, and for more the limit of open files is too low`);
     }
     let opened: OpenLog;
+    slot.openingSinceMs = this.#context.clock.monotonicMs();
     try {
       opened = await this.#openFiles(slot);
       if (slot.sleep !== null) {
@@ -329,6 +332,7 @@ export class LogOpener {
       return this.#openingFailed(slot, error, await this.#isBadBlock(slot, error));
     } finally {
       this.#opening--;
+      slot.openingSinceMs = Infinity;
     }
     this.#countDamage(opened.replica);
     if (slot.failedRepairs >= FAILED_REPAIRS_MAX && opened.replica.log.damage.length > 0) opened.group.wantCopy();

@@ -36,6 +36,8 @@ import { ServiceTask } from '../tasks.ts';
 const LATE_MS = 2_000;
 /** Clocks drift apart, so an older reading of another node's clock is not used. */
 const READING_MS = 60_000;
+/** Requests wait this long for a log to open here. A replay can take seconds, so other nodes are asked after that. */
+const OPENING_MS = 500;
 /** Logs without a replica here whose leaders are remembered. */
 const TOLD_MAX = 10_000;
 /** While fewer requests are under way, a subscription waits at the other node, which saves two round trips. */
@@ -172,11 +174,15 @@ export class Forwarder {
     return this.#cannotWrite && replica === null && descriptor.voters !== undefined && this.#holders(uid).length > 0;
   }
 
+  #cannotOpenSoon(here: NonNullable<Place['here']>): boolean {
+    return this.#hasNoRoomToOpen(here) || this.#service.clockMs - here.openingSinceMs >= OPENING_MS;
+  }
+
   /** The leader, or with term 0 whoever may know it; null = nobody now. This node is named only while it takes writes. */
   leaderOf({ log, here }: Place): Leader | null {
     const { opener, context } = this.#service.parts;
     const { nodeId } = context.raft;
-    if (here !== null && here.ended === null && here.failure === '' && !this.#hasNoRoomToOpen(here)) {
+    if (here !== null && here.ended === null && here.failure === '' && !this.#cannotOpenSoon(here)) {
       if (here.replica === null) void opener.open(here);
       if (here.replica === null) return null;
       const { condition, group } = here.replica;

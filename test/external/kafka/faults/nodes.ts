@@ -60,14 +60,21 @@ export class KafkaNodes {
       args: () => [...SMALL_BATCHES, ...(options.args ?? [])],
     });
     const self = new KafkaNodes(cluster, options);
-    if (options.hasProxies)
-      for (const node of self.nodes) self.#proxies.set(node, await proxyTo(node.address));
-    await Promise.all(self.nodes.map((node) => self.#start(node)));
-    self.client = await connect({ address: cluster.addresses, connectTimeoutMs: WAIT_MS });
-    const { replication } = options;
-    await self.client.logs.create(self.#topic, { replication });
-    await cluster.voters(self.#topic, replication ?? 3);
+    try {
+      await self.#setUp(options);
+    } catch (error) {
+      await self.close();
+      throw error;
+    }
     return self;
+  }
+
+  async #setUp({ hasProxies, replication }: NodeOptions): Promise<void> {
+    if (hasProxies) for (const node of this.nodes) this.#proxies.set(node, await proxyTo(node.address));
+    await Promise.all(this.nodes.map((node) => this.#start(node)));
+    this.client = await connect({ address: this.#cluster.addresses, connectTimeoutMs: WAIT_MS });
+    await this.client.logs.create(this.#topic, { replication });
+    await this.#cluster.voters(this.#topic, replication ?? 3);
   }
 
   /** The addresses for Kafka's clients. */
@@ -135,7 +142,7 @@ export class KafkaNodes {
 
   async close(): Promise<void> {
     for (const proxy of this.#proxies.values()) proxy.close();
-    await this.client.close();
+    await this.client?.close();
   }
 
   #start(node: ClusterNode): Promise<unknown> {
