@@ -33,7 +33,8 @@ test('producers move to another node, and their late requests store nothing when
   cluster = await KafkaNodes.start({ hasProxies: true, args: ['--kafka-brokers', 'self'] });
   const others = cluster.proxies.slice(1);
   // At first, the clients can reach only the first node, so it must not advertise the others.
-  for (const proxy of others) proxy.onRequest = (_chunk, { client }) => client.destroy();
+  // The others reset connections: franz-go takes an orderly close of its first one for a fatal lack of TLS.
+  for (const proxy of others) proxy.onRequest = (_chunk, { client }) => client.resetAndDestroy();
   const load = new ProducerLoad(libraries, cluster.brokers, prng, TIMEOUTS);
   await load.progress();
   for (const proxy of others) proxy.onRequest = null;
