@@ -135,7 +135,9 @@ export class DiskDeployment implements Deployment {
     const { prng, stage } = this.#mix;
     const { process } = node;
     const latencyUs = prng.pick(this.#isCluster ? [1_000, 5_000, 20_000] : [20_000, 100_000, 200_000]);
-    const source = new SimDisk({ schedule: (end) => stage.scheduler.after(prng.next(latencyUs), end) });
+    // The slowest disk is a fault, and must end with the others: a backup from it can take three minutes.
+    const delayUs = (): number => prng.next(this.#mix.isFaulty ? latencyUs : Math.min(latencyUs, 20_000));
+    const source = new SimDisk({ schedule: (end) => stage.scheduler.after(delayUs(), end) });
     source.media = node.disk.media;
     if (!hasSyncNote) hideSyncNote(source);
     const target = new SimDisk();
