@@ -1,6 +1,6 @@
 // A new or renamed file survives a power failure only after its directory has been synced. These functions
 // are for paths outside a data directory, and for the data directory itself.
-import { closeSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
+import { closeSync, fsyncSync, mkdirSync, openSync, realpathSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 
 /** Windows and some file systems cannot sync a directory, and a user may lack permission to read one. */
@@ -11,6 +11,7 @@ const UNSUPPORTED: ReadonlySet<unknown> = new Set([
   'EISDIR',
   'ENOTSUP',
   'EPERM',
+  'EROFS',
 ]);
 
 /** Syncs the directory that contains `path`. */
@@ -27,12 +28,13 @@ export function syncParentDirectory(path: string): void {
   }
 }
 
+/** Makes the whole path to a directory durable. Whoever created a part of it may not have synced its name. */
+export function syncAncestors(path: string): void {
+  for (let name = realpathSync(path); name !== dirname(name); name = dirname(name)) syncParentDirectory(name);
+}
+
 /** Creates a directory and its missing parents durably, accessible only to their owner. */
 export function makeDurableDirectory(path: string): void {
-  const firstCreated = mkdirSync(resolve(path), { recursive: true, mode: 0o700 });
-  if (firstCreated === undefined) return;
-  for (let created = resolve(path); created !== dirname(created); created = dirname(created)) {
-    syncParentDirectory(created);
-    if (created === firstCreated) return;
-  }
+  mkdirSync(resolve(path), { recursive: true, mode: 0o700 });
+  syncAncestors(path);
 }

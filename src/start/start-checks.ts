@@ -5,7 +5,7 @@ import { dirname, join, resolve } from 'node:path';
 import { tryOr, withErrorLabel } from '../wire/errors.ts';
 import { SettingError } from './config.ts';
 import type { Settings } from './config.ts';
-import { syncParentDirectory } from './durable-directory.ts';
+import { syncAncestors } from './durable-directory.ts';
 import { blockSizeOf } from '../segment/disk/node-disk-space.ts';
 import { UnixSocketError } from '../tls/unix-socket.ts';
 import { exactSize, formatAddress, formatSize, isLoopback } from '../text/units.ts';
@@ -17,7 +17,10 @@ export class StartError extends Error {
 
 /** Makes the data directory if it is missing, readable by its owner only. Throws StartError. */
 export function makeDataDirectory(path: string): void {
-  withErrorLabel(StartError, `--data-dir ${path}: cannot be made`, () => makeFolders(resolve(path)));
+  withErrorLabel(StartError, `--data-dir ${path}: cannot be made`, () => {
+    makeFolders(resolve(path));
+    if (!existsSync(join(path, 'node.json'))) syncAncestors(path);
+  });
   if (!statSync(path).isDirectory()) throw new StartError(`--data-dir ${path}: there is a file at this path`);
 }
 
@@ -28,7 +31,6 @@ function makeFolders(path: string): void {
   if (parent !== path) makeFolders(parent);
   try {
     mkdirSync(path, { mode: 0o700 });
-    syncParentDirectory(path);
   } catch (error) {
     // Another process may have made it at the same time.
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST' || !existsSync(path)) throw error;

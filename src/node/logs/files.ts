@@ -61,10 +61,11 @@ export class LogFiles {
     this.#logsSync = new SharedSync(() => disk.syncDirectory(LOGS));
   }
 
-  /** Makes the two folders. */
+  /** Creates the two folders, or syncs them: a killed process may have left names that a power cut would undo. */
   async prepare(): Promise<void> {
     for (const folder of [LOGS, TRASH]) {
-      if (!(await this.#disk.exists(folder))) await this.#disk.makeDirectory(folder);
+      if (await this.#disk.exists(folder)) await this.#disk.syncDirectory(folder);
+      else await this.#disk.makeDirectory(folder);
     }
     await this.#disk.syncDirectory('');
   }

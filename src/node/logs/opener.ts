@@ -350,6 +350,8 @@ export class LogOpener {
     const { isEmpty, directory } = slot;
     // An attempt that fails may leave files.
     slot.isEmpty = false;
+    // A killed process may have replaced log.json without syncing its name. The log must not act on such settings.
+    if (!isEmpty && slot.inheritedTerm === null) await this.#context.disk.syncDirectory(directory);
     const folder = isEmpty ? `${directory}/${FIRST_GENERATION}` : await this.#files.generationFolder(directory);
     const reinstall = (replica: LogReplica, files: Replacement): Promise<void> => this.reinstall(slot, replica, files);
     const term = this.#context.journal.get(Buffer.from(slot.uid, 'hex'), slot.descriptor.replicaId)?.term ?? 0;

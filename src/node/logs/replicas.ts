@@ -156,7 +156,6 @@ export class Replicas {
     // Only a cluster can replace a replica whose log.json cannot be read.
     for (const found of logs) await this.#startLog(owner.knowsNames ? await this.#files.examine(found) : found);
     for (const found of trash) if (this.trash.get(found.uid) === null) this.#startTrash(found);
-    if (restoring.length > 0) await this.#files.syncRestoring();
     for (const found of restoring) await this.#resumeRestore(found);
     for (const { uid, descriptor } of trash) {
       // A crash came before the folder was moved: its descriptor is that of the restored log already.
@@ -199,7 +198,9 @@ export class Replicas {
     }
     if (typeof descriptor === 'string') return this.#leaveOut(uid, folder, descriptor, 'unreadable');
     if (descriptor.uid !== uid) return this.#leaveOut(uid, folder, 'it names another log_uid');
-    const { journal } = this.#context;
+    const { journal, disk } = this.#context;
+    // A kill may have left the name of log.json unsynced. An opening syncs it, but these logs take effect while closed.
+    if (descriptor.deletedMs !== undefined || descriptor.settings.partitionCount !== undefined) await disk.syncDirectory(folder);
     if (descriptor.deletedMs !== undefined) {
       await endReplica(journal, uid, descriptor.replicaId).catch(() => {}); // tried again when the trash is removed
       await this.#files.moveToTrash(uid);

@@ -126,7 +126,6 @@ async function finishRestores(disk: Disk): Promise<string[]> {
   return withOpen(RaftStateJournal.open(disk), async (journal) => {
     for (const { folder, uid, descriptor } of (await files.findLogs()).restoring) {
       if (typeof descriptor === 'string' || descriptor.formerUid === undefined) continue;
-      await files.syncRestoring();
       await endReplicas(journal, descriptor.formerUid);
       const [from, to] = [Buffer.from(descriptor.formerUid, 'hex'), Buffer.from(uid, 'hex')];
       await relabel(disk, await files.generationFolder(folder), from, to);
