@@ -100,6 +100,7 @@ export class Survey {
     if (generations > 1 && faults.some(({ path }) => path.startsWith(folder))) return false;
     const needsSnapshot = uid === this.#setting.trimmedUid && snapshots.length > 0;
     if (needsSnapshot && snapshots.every((path) => touched(faults, path))) return false;
+    if (segments.some((segment) => isWhollyUnreadable(segment, faults))) return false;
     // The values of a damaged head come from the previous segment's mark, or from the first batch.
     return segments.every((segment, i) => {
       const [first] = segment.entries;
@@ -183,6 +184,12 @@ function intactSlots({ path, slots }: Segment, faults: readonly Fault[]) {
 
 function isDeleted({ path }: Segment, faults: readonly Fault[]): boolean {
   return faults.some((fault) => fault.kind === 'absent' && fault.path === path);
+}
+
+/** A node cannot tell such a file from a volume that has failed, so it does not treat the blocks as damage. */
+function isWhollyUnreadable({ path, size }: Segment, faults: readonly Fault[]): boolean {
+  const blocks = Array.from({ length: Math.ceil(size / BLOCK_SIZE) }, (_, i) => i * BLOCK_SIZE);
+  return blocks.every((at) => touched(unreadable(faults), path, at, at + BLOCK_SIZE));
 }
 
 function isHeadDamaged({ path }: Segment, faults: readonly Fault[]): boolean {
