@@ -16,6 +16,7 @@ import { Durability } from '../wire/ops.ts';
 import { removeOtherGenerations, Staging } from './catch-up/staging.ts';
 import type { Replacement, StagingOptions } from './catch-up/staging.ts';
 import type { ReplicaContext } from './context.ts';
+import { reportDamage } from './damage-reports.ts';
 import { RaftGroup } from './group/group.ts';
 import type { CatchUpOptions } from './group/ports.ts';
 import { describeStart, isLost, RaftScan, writeFounding } from './group/start.ts';
@@ -240,9 +241,7 @@ function lags(log: SegmentedLog, { alone, rebuild }: RaftScan): boolean {
 function whyStopped(context: ReplicaContext, descriptor: LogDescriptor, log: SegmentedLog, scan: RaftScan): string {
   const { rebuild } = scan;
   const repair = `run "sidelog verify --accept-loss" on the data directory to go on without what is damaged`;
-  for (const damage of log.damage) {
-    context.logEvent('error', 'damage found', { log: descriptor.name, damage: describeDamage(damage) });
-  }
+  reportDamage(context, descriptor.name, log.damage);
   if (log.lacksNewestSegment) {
     return `its newest segment file is missing, so its end is not known; put the file back, or ${repair}`;
   }

@@ -6,7 +6,7 @@
 // Invariants: I6, I12, I13. The PRODUCEs of a connection are answered in the order in which they came, refused ones
 // too, because all answers pass through one ring.
 import { unpooled } from '../wire/bytes.ts';
-import { DamageError, isWithin } from '../segment/damage.ts';
+import { DamageError, isWithin, rangeWith } from '../segment/damage.ts';
 import type { SegmentedLog } from '../segment/log.ts';
 import { LogState } from '../segment/log-options.ts';
 import { TrimmedError } from '../segment/reader.ts';
@@ -23,6 +23,7 @@ import { LogCommands } from './commands.ts';
 import type { ReplicaContext } from './context.ts';
 import { encodeControl, StateError } from './control.ts';
 import type { Control } from './control.ts';
+import { reportDamage } from './damage-reports.ts';
 import type { Condition, Seal } from './group/condition.ts';
 import type { RaftGroup } from './group/group.ts';
 import type { GroupEvents } from './group/ports.ts';
@@ -545,8 +546,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
       if (isWithin(this.log.acceptedRanges, error)) {
         return { code: ErrorCode.DATA_LOSS, options: acceptedGapError(range.logStart, committedEnd) };
       }
-      this.context.counters.damageFound++;
-      this.context.logEvent('error', 'damage found', { log: this.descriptor.name, damage: error.message });
+      reportDamage(this.context, this.descriptor.name, [rangeWith(this.log.damage, error.firstIndex) ?? error]);
       // Other replicas have them, and DATA_LOSS would tell a reader to go on without.
       const message = `offsets ${range.logStart} to ${committedEnd - 1} are damaged on this node, which asks another one for them`;
       if (!this.group.core.isSoleVoter) return { code: ErrorCode.OVERLOADED, options: { retryAfterMs: 500, message } };

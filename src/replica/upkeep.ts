@@ -16,6 +16,7 @@ import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
 import { BUDGET_SEGMENTS, droppableOffset, isAtBudget, needsSpace, passedOffset } from './budget.ts';
 import type { ReplicaContext } from './context.ts';
 import { ControlType } from './control.ts';
+import { reportDamage } from './damage-reports.ts';
 import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION, compactionOf } from './modules/compaction/compaction.ts';
 import { ORIGINS } from './modules/forwards/origins.ts';
 import { orderOf } from './modules/kafka/record-order.ts';
@@ -108,6 +109,7 @@ export class LogUpkeep {
     this.#workAtMs = monotonicMs + WORK_EVERY_MS;
     this.replica.group.retry();
     this.#sayBudget();
+    this.#reportDamage();
     const isQuiet = replica.appendedBytes === this.#bytesSeen;
     this.#bytesSeen = replica.appendedBytes;
     // The next entry begins the new segment, and no other may come.
@@ -124,6 +126,10 @@ export class LogUpkeep {
     if (this.replica.state.stream.rules.dropRead || nowMs < this.#eraseAtMs) return false;
     this.#eraseAtMs = nowMs + ERASE_EVERY_MS;
     return true;
+  }
+
+  #reportDamage(): void {
+    reportDamage(this.#context, this.replica.descriptor.name, this.replica.log.damage);
   }
 
   #needEntry(): void {
@@ -392,6 +398,7 @@ export class LogUpkeep {
   /** Ends the work under way and writes the last snapshot, if it is wanted. Rejects with DiskError. */
   async finish(wantsSnapshot = true): Promise<void> {
     this.#closing = true;
+    this.#reportDamage();
     if (this.replica.derived !== null) await this.replica.derived.close();
     while (this.#job !== null) await this.#job;
     this.#noteAge();

@@ -69,6 +69,20 @@ test('a small log is checked again while the pass over a large one continues', a
   assert.not.ok(world.node.scrub.hasCompleted);
 });
 
+test('damage that background work finds is reported once, although no client has read it', async () => {
+  const world = await start();
+  await fill(world, 'a', 5);
+  await firstPass(world);
+  world.disk.corrupt(segmentsOf(world, 'a')[0]!, 2.5 * RECORD);
+  const { log } = slotOf(world, 'a').replica!;
+  const finding = log.check(log.durableIndex, () => true).catch((error) => error.code);
+  await world.settle();
+  assert.is(await finding, 'DATA_LOSS');
+  await within(world, 2, () => count(world, 'damage found') > 0);
+  await world.advance(60_000);
+  assert.equal([count(world, 'damage found'), world.node.counters.damageFound], [1, 1]);
+});
+
 test('damage in the active segment is found although the batch is cached, and is reported once', async () => {
   const world = await start();
   await fill(world, 'a', 5);

@@ -103,7 +103,7 @@ const RESOURCES = metricsOf(({ node }: SidecarFacts) => node.context)
   .gauge('sidelog_storage_full', '1 while records are refused for lack of space.', ({ space }) => space.full)
   .counter(
     'sidelog_damage_found_total',
-    'Times that opening a log, a read or the background check found damage.',
+    'Damaged ranges and files that the node has found.',
     ({ counters }) => counters.damageFound,
   )
   .gauge(

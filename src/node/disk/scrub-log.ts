@@ -3,6 +3,7 @@
 // the damage.
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import { reportDamage } from '../../replica/damage-reports.ts';
 import { checkSnapshots, type SnapshotFindings } from '../../replica/snapshot-check.ts';
 import { DamageError, describeDamage, messageOf } from '../../segment/damage.ts';
 import {
@@ -156,8 +157,8 @@ export class LogScrub {
     const { counters, logEvent } = this.#context;
     const log = this.slot.name;
     this.#readBytes += bytes;
-    counters.damageFound += found.length + rewritten.length + restored.length;
-    for (const range of found) logEvent('error', 'damage found', { log, damage: describeDamage(range) });
+    counters.damageFound += rewritten.length + restored.length;
+    reportDamage(this.#context, log, found);
     for (const range of rewritten) {
       logEvent('warn', 'segment head rewritten', { log, damage: describeDamage(range) });
     }

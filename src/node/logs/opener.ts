@@ -334,7 +334,7 @@ export class LogOpener {
       this.#opening--;
       slot.openingSinceMs = Infinity;
     }
-    this.#countDamage(opened.replica);
+    this.#reportLostStart(opened.replica);
     if (slot.failedRepairs >= FAILED_REPAIRS_MAX && opened.replica.log.damage.length > 0) opened.group.wantCopy();
     opened.replica.seen = slot.seen;
     slot.replica = opened.replica;
@@ -350,7 +350,7 @@ export class LogOpener {
     const { isEmpty, directory } = slot;
     // An attempt that fails may leave files.
     slot.isEmpty = false;
-    // A killed process may have replaced log.json without syncing its name. The log must not act on such settings.
+    // A killed process may have replaced log.json without syncing its name, so the first opening syncs it.
     if (!isEmpty && slot.inheritedTerm === null) await this.#context.disk.syncDirectory(directory);
     const folder = isEmpty ? `${directory}/${FIRST_GENERATION}` : await this.#files.generationFolder(directory);
     const reinstall = (replica: LogReplica, files: Replacement): Promise<void> => this.reinstall(slot, replica, files);
@@ -386,10 +386,9 @@ export class LogOpener {
     this.#lookAgain.release();
   }
 
-  /** Counts damage found at the opening, and reports missing segment files, which only the log's state shows. */
-  #countDamage(replica: LogReplica): void {
+  /** Reports missing segment files, which only the log's state shows. */
+  #reportLostStart(replica: LogReplica): void {
     const { counters, logEvent } = this.#context;
-    counters.damageFound += replica.log.damage.length;
     const readable = lostBelow(replica);
     if (readable === replica.logStart || isStartAccepted(replica.log, replica.state)) return;
     counters.damageFound++;
