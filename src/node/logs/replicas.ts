@@ -365,7 +365,7 @@ export class Replicas {
       let { becomes } = buried;
       try {
         const again = becomes !== null;
-        if (!again) await (acceptsLoss ? this.#acceptLoss(buried.descriptor) : this.#checkTrash(trashUid));
+        if (!again) await (acceptsLoss ? this.#acceptLoss(buried.descriptor) : this.#checkTrash(trashUid, buried.descriptor));
         if (!again && isRecovery) await this.#raiseFences(buried.descriptor);
         becomes = { ...(becomes ?? { ...wish, formerUid: trashUid, undeletedAs: wish.uid }), name: wish.name };
         if (isRecovery && keepsExpiry(buried.descriptor)) becomes = { ...becomes, keepsExpiry: true };
@@ -396,9 +396,10 @@ export class Replicas {
     await raiseFences({ folder: `${TRASH}/${uid}`, uid, descriptor }, { disk, yieldTurn, nowMs: clock.latestMs() });
   }
 
-  /** Checks that the files can be relabeled, before anything is changed. */
-  async #checkTrash(trashUid: string): Promise<void> {
+  /** Checks that the files can be uploaded and relabeled, before the log leaves the trash. */
+  async #checkTrash(trashUid: string, descriptor: LogDescriptor): Promise<void> {
     try {
+      await this.#context.offsite?.repairDeleted(descriptor);
       const generation = await this.#files.generationFolder(`${TRASH}/${trashUid}`);
       await checkRelabel(this.#context.disk, generation, Buffer.from(trashUid, 'hex'));
     } catch (error) {

@@ -20,6 +20,7 @@ const HOUR_SECONDS = 3_600;
 /** Ten minutes until the base, and ten until the sweep. */
 const CLEANUP_SECONDS = 1_230;
 const VALUE = 'first order';
+const SPREAD = ['<oldest>', '<middle>', '<newest>'];
 
 class Shop {
   readonly story = new Story(SEED);
@@ -68,10 +69,33 @@ class Shop {
     return this.life.node.directory.listDeleted('').map(({ uid }) => uid);
   }
 
-  damage(uid: string, text: string): void {
+  /** Deletes a log that has each of `SPREAD` in a segment of its own. */
+  async spreadAndDelete(): Promise<string> {
+    const uid = await this.fill(SPREAD[0]);
+    for (const value of SPREAD.slice(1)) {
+      this.life.node.directory.find('orders').here.replica.log.completeSegment();
+      await this.story.finish(append(this.life, 'orders', value));
+    }
+    await this.story.finish(this.life.logs.delete({ log: 'orders' }));
+    await this.story.stage.pass(2);
+    return uid;
+  }
+
+  segmentWith(uid: string, text: string): string {
     const { disk } = this.host;
-    const [path] = disk.media.files().find(([name]) => name.includes(uid) && name.endsWith('.seg'))!;
-    disk.corrupt(path, disk.contents(path).indexOf(text));
+    const paths = disk.media.files().map(([path]) => path);
+    return paths.find(
+      (path) => path.includes(uid) && path.endsWith('.seg') && disk.contents(path).includes(text),
+    );
+  }
+
+  damage(uid: string, text: string): void {
+    const path = this.segmentWith(uid, text);
+    this.host.disk.corrupt(path, this.host.disk.contents(path).indexOf(text));
+  }
+
+  removeSegment(uid: string, text: string): void {
+    this.host.disk.vanish(this.segmentWith(uid, text));
   }
 }
 
@@ -193,6 +217,55 @@ test('a deleted log with damaged files does not hold up the uploads of other log
   await shop.start();
   assert.equal(await shop.values(LOG), ['kept', 'later']);
   assert.ok(shop.events.includes('deleted log is not kept in the bucket'));
+});
+
+const REPAIRABLE = {
+  'a corrupt record': (shop, uid) => shop.damage(uid, '<middle>'),
+  'no middle segment': (shop, uid) => shop.removeSegment(uid, '<middle>'),
+  'no oldest segment': (shop, uid) => shop.removeSegment(uid, '<oldest>'),
+};
+
+for (const ack of ['bucket', 'disk'] as const) {
+  for (const [fault, apply] of Object.entries(REPAIRABLE)) {
+    test(`with ${ack}, a deleted log with ${fault} is repaired when it is undeleted`, async () => {
+      const shop = new Shop(ack);
+      await shop.start();
+      const uid = await shop.spreadAndDelete();
+      apply(shop, uid);
+      assert.equal(await shop.undelete(uid), SPREAD);
+      await shop.deploy();
+      assert.equal(await shop.values('orders'), SPREAD);
+    });
+  }
+
+  test(`with ${ack}, a deleted log without its newest segment stays in the bucket for a new node`, async () => {
+    const shop = new Shop(ack);
+    await shop.start();
+    const uid = await shop.spreadAndDelete();
+    shop.removeSegment(uid, '<newest>');
+    assert.match(await shop.undelete(uid).catch(({ message }) => message), 'with an empty --data-dir');
+    await shop.deploy();
+    assert.equal(await shop.undelete(uid), SPREAD);
+  });
+}
+
+test('a deleted log whose damaged record the bucket lacks is not undeleted, and uploads continue', async () => {
+  const shop = new Shop('disk');
+  await shop.start();
+  shop.story.store.fate = AWAY;
+  // The upload of this record keeps being retried, so the next records stay on the disk.
+  await shop.story.finish(append(shop.life, LOG, 'kept'));
+  await shop.story.stage.pass(2);
+  const uid = await shop.spreadAndDelete();
+  shop.damage(uid, '<middle>');
+  const failure = () => shop.undelete(uid).catch(({ message }) => message);
+  assert.match(await failure(), 'the bucket cannot be read');
+  shop.story.store.fate = () => ({});
+  await shop.story.stage.pass(20);
+  assert.match(await failure(), 'sidelog verify --accept-loss');
+  await shop.story.finish(append(shop.life, LOG, 'later'));
+  await shop.deploy();
+  assert.equal(await shop.values(LOG), ['kept', 'later']);
 });
 
 test('a deleted log with damaged files does not prevent a base', async () => {

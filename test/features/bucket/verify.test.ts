@@ -1,5 +1,5 @@
 // `verify --accept-loss` on a directory with a bucket: real processes on a store that speaks S3.
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { readValues, withClient } from '../../support/clients.ts';
@@ -86,6 +86,25 @@ test('the command does not give up a log without segments if the bucket has its 
   assert.is(code, 1);
   assert.match(stdout, "move the log's folder out of logs/");
   assert.equal(await valuesOf(await bucket.serve([], dataDir)), VALUES);
+});
+
+test('the command repairs a deleted log too, so that it can be undeleted whole', async () => {
+  const first = await bucket.serve();
+  await bucket.run('log', 'create', 'orders', '--to', first.address);
+  for (const value of VALUES) await post(first, 'orders', value);
+  const [segment] = segmentsOf(first.dataDir, 'orders');
+  const { logUid } = JSON.parse(
+    (await bucket.run('log', 'delete', 'orders', '--json', '--to', first.address)).stdout,
+  );
+  await first.end();
+  const path = segment.replace(`logs/${logUid}`, `trash/${logUid}`);
+  writeFileSync(path, readFileSync(path, 'latin1').replace(VALUES[1], '<record X>'), 'latin1');
+  const { code, stdout } = await acceptLoss(first.dataDir);
+  assert.is(code, 0, stdout);
+  assert.match(stdout, 'REPAIRED damaged entries were replaced');
+  const { address } = await bucket.serve([], first.dataDir);
+  await bucket.run('log', 'undelete', logUid, '--to', address);
+  assert.equal(await withClient(address, (client) => readValues(client, 'orders')), VALUES);
 });
 
 test.run();

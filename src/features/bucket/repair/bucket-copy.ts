@@ -131,7 +131,7 @@ export class BucketCopy implements OffsiteCopy {
 
 /** Returns the parts that have entries of a log, sorted by their first index. */
 function locationsOf({ chain, packed }: Contents, uid: string): Location[] {
-  const log = chain.ledger.logs.get(uid);
+  const log = chain.ledger.find(uid);
   if (log === undefined) return [];
   const uids = [uid, ...log.formerUids];
   const inBase = chain.base?.logs.find(({ descriptor }) => uids.includes(descriptorOf(descriptor).uid));

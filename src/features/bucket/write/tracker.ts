@@ -22,6 +22,7 @@ import { LogReadError, LogReader } from '../local/log-reader.ts';
 import { canStartAfter, type UnshippedGap } from '../local/unshipped-gap.ts';
 import type { BucketOptions, BucketPorts } from '../ports.ts';
 import { BucketCopy } from '../repair/bucket-copy.ts';
+import { repairDeletedLog } from '../repair/undelete.ts';
 import type { Traffic } from '../requests.ts';
 
 const UNREACHABLE_MESSAGE =
@@ -98,6 +99,10 @@ export class Tracker implements Offsite {
 
   readCopy(): OffsiteCopy {
     return new BucketCopy(this.#traffic, this.#ports.disk);
+  }
+
+  repairDeleted(descriptor: LogDescriptor): Promise<void> {
+    return repairDeletedLog(this.#ports, descriptor, this.readCopy());
   }
 
   /** Registers the logs that are on disk at startup. */
