@@ -5,6 +5,8 @@ import type { PeerLink } from './link.ts';
 
 /** The default window. With this many bytes under way to one node, entries wait in their log. At twice as many all messages are dropped. */
 export const WINDOW_SIZE = 16 * 1024 * 1024;
+/** Entries for a slow node refill the window at once, so questions need additional room. */
+export const QUESTION_WINDOW_SIZE = 1.5 * WINDOW_SIZE;
 
 /** The connection by which this node sends to another one over one plane. */
 export class Lane {

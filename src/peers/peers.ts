@@ -14,7 +14,7 @@ import { Reader, Writer } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { NodeState } from '../wire/ops.ts';
 import { CallError } from './calls.ts';
-import { isBeatBetween, Lane, WINDOW_SIZE } from './lane.ts';
+import { isBeatBetween, Lane, QUESTION_WINDOW_SIZE, WINDOW_SIZE } from './lane.ts';
 import { PeerLink, SILENT } from './link.ts';
 import type { Channel, LinkEvents, LinkHost } from './link.ts';
 import { names, Verdict } from './proof.ts';
@@ -354,7 +354,7 @@ export class Peers implements Transport {
     if (link == null) return Promise.reject(new CallError('there is no connection to the other node', false));
     // A request must not overtake those on the connection that is being replaced. The caller retries it.
     if (topic === Topic.FORWARD && former?.isTaken === false) return Promise.reject(new CallError('the connection is being replaced', false));
-    if (link.pendingBytes >= WINDOW_SIZE) return Promise.reject(new CallError('the other node is too slow', false));
+    if (link.pendingBytes >= QUESTION_WINDOW_SIZE) return Promise.reject(new CallError('the other node is too slow', false));
     return link.ask(topic, question, timeoutMs);
   }
 
