@@ -6,7 +6,7 @@
 import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
 import type { Catalog } from './catalog.ts';
 import type { MemberWish } from './commands.ts';
-import { isChanging, memberOn, votingNodes } from './members.ts';
+import { isChanging, isOnlyVoter, memberOn, votingNodes } from './members.ts';
 import { copiesAsked, pickServers, serversOf, votersOfCopies } from './placement.ts';
 import type { Health } from './placement.ts';
 import { takesReplicas } from './types.ts';
@@ -43,12 +43,22 @@ function isMoving(health: Health, log: CatalogLog): boolean {
 /** Replaces a replica whose node is to have none. Without a spare server it stays where it is. */
 function moveAway(sight: Sight, log: CatalogLog): readonly MemberWish[] | null {
   const { catalog, health, loads } = sight;
-  const leaving = log.members.find(({ nodeId }) => !takesReplicas(catalog.nodes.get(nodeId)));
+  const leaving = log.members.find(({ nodeId }) => !takesReplicas(catalog.nodes.get(nodeId))) ?? blockedBySoleVoter(log);
   if (leaving === undefined) return null;
   const others = log.members.filter((member) => member !== leaving);
   const [spare] = pickServers(catalog, health, loads, 1, log.members.map(({ nodeId }) => nodeId));
   if (spare !== undefined) return [...others, { nodeId: spare, votes: leaving.votes, replicaId: 0 }];
   return leaving.votes ? passVote(sight, log.members, leaving) : null;
+}
+
+/**
+ * A move that is reversed wishes a new replica on the node of the old one, which must leave first. A sole voter can
+ * leave only if the other wished voters suffice to replace it.
+ */
+function blockedBySoleVoter(log: CatalogLog): Member | undefined {
+  const wished = log.members.filter(({ votes }) => votes);
+  if (wished.length > 2) return undefined;
+  return wished.find(({ nodeId, replicaId }) => isOnlyVoter(log, nodeId) && !log.configured.voters.includes(replicaId));
 }
 
 /** Gives the vote of a replica to a living learner, which keeps the number of copies. */
@@ -123,6 +133,9 @@ export function nextOwnVoters(sight: Sight, isOut: (nodeId: Id) => boolean): rea
   const out = members.find(({ votes, nodeId }) => votes && (!takesReplicas(catalog.nodes.get(nodeId)) || isOut(nodeId)));
   const passed = out === undefined ? null : passVote(sight, members, out);
   if (passed !== null) return passed;
+  // A node that had the only vote when it was replaced remains a member until it has lost that vote.
+  const remaining = members.filter(({ votes, nodeId }) => votes || catalog.nodes.get(nodeId)?.standing !== 'removed');
+  if (remaining.length < members.length) return remaining;
   // Of five servers one may leave, although no learner is there to take its vote.
   const leaver = members.find(({ votes, nodeId }) => votes && catalog.nodes.get(nodeId)?.standing === 'leaving');
   if (leaver !== undefined && members.filter(({ votes }) => votes).length > OWN_VOTERS) return members.map((one) => (one === leaver ? { ...one, votes: false } : one));

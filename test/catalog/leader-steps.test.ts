@@ -90,6 +90,19 @@ test('a lost replica makes room for the new one on its node', () => {
   assert.equal(step({ wish: [[1], []], has: [[1, 2], []], more: renewed }), change('addLearner', { member: { replicaId: 4, nodeId: id(3) } }));
 });
 
+test('after a reversed move, the voter that occupies the node of the new one goes first', () => {
+  // Replica 9 is wished on node 4, and cannot exist until replica 4 has left.
+  const next = (staying: number[], has: Case['has'], self: number, dead: number[] = []): unknown => {
+    const members = [...staying, 9].map((n) => ({ replicaId: n, nodeId: id(n === 9 ? 4 : n), votes: true }));
+    return step({ wish: [[1], []], has, self, dead, behind: [5, 9], more: { members } });
+  };
+  assert.equal(next([1, 2], [[1, 2, 3, 4], []], 1), change('remove', { replicaId: 4 }));
+  assert.equal(next([2, 3], [[1, 2, 3, 4], []], 4), { kind: 'transfer', replicaId: 2 });
+  assert.equal(next([], [[2, 3, 4], []], 4), { kind: 'transfer', replicaId: 2 });
+  assert.equal(next([], [[2, 3, 4], []], 2, [3]), change('remove', { replicaId: 3 }));
+  assert.is(next([2, 5], [[2, 3, 4], [5]], 2), null, 'replica 5 catches up first');
+});
+
 test('an older wish is ignored', () => {
   assert.is(step({ wish: [[1, 2, 4], []], has: [[1, 2, 3], []], generation: 10 }), null);
 });

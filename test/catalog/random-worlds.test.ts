@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert';
 import { canRestore } from '../../src/catalog/log-rules.ts';
 import { holdersOf, isChanging } from '../../src/catalog/members.ts';
 import { copiesAsked, serversOf } from '../../src/catalog/placement.ts';
+import { remainders } from '../../src/catalog/safety.ts';
 import { ACTIVE_VERSION_MAX } from '../../src/catalog/types.ts';
 import { Prng } from '../support/prng.ts';
 import { seeds } from '../support/seeds.ts';
@@ -110,6 +111,8 @@ class RandomWorld {
   }
 
   #remove(node: SomeNode): void {
+    // A node refuses such a request before it proposes the command (node/cluster/facts.ts).
+    if (remainders(statusNow(this.world), node.name).some(({ danger }) => danger !== '')) return;
     const dead = [...this.world.nodes.values()].filter(({ isAlive }) => !isAlive).map(({ facts }) => facts.nodeId);
     this.world.propose({ kind: 'removeNode', nodeId: node.facts.nodeId, dead, force: false, acceptOneCopy: this.prng.chance(0.5) });
   }
