@@ -103,7 +103,7 @@ const RESOURCES = metricsOf(({ node }: SidecarFacts) => node.context)
   .gauge('sidelog_storage_full', '1 while records are refused for lack of space.', ({ space }) => space.full)
   .counter(
     'sidelog_damage_found_total',
-    'Damaged ranges and files that the node has found.',
+    'Times that the node has found damage in its files.',
     ({ counters }) => counters.damageFound,
   )
   .gauge(

@@ -108,8 +108,11 @@ export class Inspector {
   tick(nowMs: number): void {
     const { replicas, context } = this.#options;
     if (context.counters.damageFound !== this.#damageFound) {
-      this.#damageFound = context.counters.damageFound;
-      for (const slot of replicas.slots()) this.damageOf(slot);
+      const slots = [...replicas.slots()];
+      for (const slot of slots) this.damageOf(slot);
+      // An opening counts its damage before the slot has the replica, so the next tick must look again.
+      const isOpening = slots.some(({ openingSinceMs }) => openingSinceMs < Infinity);
+      if (!isOpening) this.#damageFound = context.counters.damageFound;
     }
     if (nowMs - this.#markedMs < MARK_EVERY_MS) return;
     this.#markedMs = nowMs;
