@@ -5,8 +5,8 @@ import type { PeerLink } from './link.ts';
 
 /** The default window. With this many bytes under way to one node, entries wait in their log. At twice as many all messages are dropped. */
 export const WINDOW_SIZE = 16 * 1024 * 1024;
-/** Entries for a slow node refill the window at once, so questions need additional room. */
-export const QUESTION_WINDOW_SIZE = 1.5 * WINDOW_SIZE;
+/** Questions may exceed a full window by this many bytes, until entries have had room again. */
+const EXCESS_SIZE_MAX = 1024 * 1024;
 
 /** The connection by which this node sends to another one over one plane. */
 export class Lane {
@@ -23,6 +23,7 @@ export class Lane {
   readonly #turns: Array<(end: EndTurn | null) => void> = [];
   /** Whose turn it is. */
   #holder: EndTurn | null = null;
+  #excessBytes = 0;
   readonly #windowSize: number;
 
   constructor(windowSize: number) {
@@ -37,12 +38,25 @@ export class Lane {
     });
   }
 
+  /** Whether a question may be sent now. Entries for a slow node refill the window at once, which must not starve it. */
+  admitQuestion(size: number): boolean {
+    if (this.#isBelowDefaultWindow) return true;
+    if (this.#excessBytes >= EXCESS_SIZE_MAX) return false;
+    this.#excessBytes += size;
+    return true;
+  }
+
+  get #isBelowDefaultWindow(): boolean {
+    return this.link !== null && this.link.pendingBytes < WINDOW_SIZE;
+  }
+
   get #hasRoom(): boolean {
     return this.link !== null && this.link.pendingBytes < this.#windowSize;
   }
 
   /** Gives the next turn. One at a time, so that few entries are read ahead of the connection. */
   goOn(): void {
+    if (this.#isBelowDefaultWindow) this.#excessBytes = 0;
     if (this.#holder !== null || this.#turns.length === 0 || !this.#hasRoom) return;
     const end = (): void => {
       if (this.#holder !== end) return;

@@ -14,7 +14,7 @@ import { Reader, Writer } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { NodeState } from '../wire/ops.ts';
 import { CallError } from './calls.ts';
-import { isBeatBetween, Lane, QUESTION_WINDOW_SIZE, WINDOW_SIZE } from './lane.ts';
+import { isBeatBetween, Lane, WINDOW_SIZE } from './lane.ts';
 import { PeerLink, SILENT } from './link.ts';
 import type { Channel, LinkEvents, LinkHost } from './link.ts';
 import { names, Verdict } from './proof.ts';
@@ -350,12 +350,12 @@ export class Peers implements Transport {
   /** Asks a node something; `topic` says what it is about. Rejects with CallError. */
   ask(nodeId: NodeId, topic: number, question: Buffer, timeoutMs: number): Promise<Buffer> {
     // Requests of clients are many, and must not be in the way of heartbeats.
-    const { link, former } = this.#peers.get(nodeId)?.lanes[topic === Topic.FORWARD ? Plane.ENTRIES : Plane.CONTROL] ?? {};
-    if (link == null) return Promise.reject(new CallError('there is no connection to the other node', false));
+    const lane = this.#peers.get(nodeId)?.lanes[topic === Topic.FORWARD ? Plane.ENTRIES : Plane.CONTROL];
+    if (lane?.link == null) return Promise.reject(new CallError('there is no connection to the other node', false));
     // A request must not overtake those on the connection that is being replaced. The caller retries it.
-    if (topic === Topic.FORWARD && former?.isTaken === false) return Promise.reject(new CallError('the connection is being replaced', false));
-    if (link.pendingBytes >= QUESTION_WINDOW_SIZE) return Promise.reject(new CallError('the other node is too slow', false));
-    return link.ask(topic, question, timeoutMs);
+    if (topic === Topic.FORWARD && lane.former?.isTaken === false) return Promise.reject(new CallError('the connection is being replaced', false));
+    if (!lane.admitQuestion(question.length)) return Promise.reject(new CallError('the other node is too slow', false));
+    return lane.link.ask(topic, question, timeoutMs);
   }
 
   // Connections

@@ -372,24 +372,26 @@ test('bytes under way to a slow node are bounded over all logs, and votes still 
   assert.is(first.peers.turn(idOf(2)), null);
 });
 
-test('a request of a client is passed on although entries fill the window, but not without limit', async () => {
+test('requests of clients and entries take turns while the window is full', async () => {
   const [net, first, second] = cluster();
-  second.overfull = true;
-  net.run(TICK_MS);
-  const fill = (mebibytes: number): void => {
-    for (let i = 0; i < mebibytes; i++) first.peers.send(idOf(2), message(MessageKind.Append, 1 << 20));
+  const fillWindow = (): void => {
+    second.overfull = true;
+    net.run(TICK_MS);
+    for (let i = 0; i < 17; i++) first.peers.send(idOf(2), message(MessageKind.Append, 1 << 20));
   };
-  const forward = async (): Promise<string> => {
-    const asked = first.peers.ask(idOf(2), Topic.FORWARD, Buffer.from('append'), 1_000).then(String, (error) => error.message);
+  const forward = async (size: number): Promise<string> => {
+    const asked = first.peers.ask(idOf(2), Topic.FORWARD, Buffer.alloc(size), 1_000).then(() => 'answered', (error) => error.message);
     net.carry();
     await new Promise((resolve) => setImmediate(resolve));
     net.carry();
     return asked;
   };
-  fill(17);
-  assert.is(await forward(), `n1 ${Topic.FORWARD} append`);
-  fill(7);
-  assert.is(await forward(), 'the other node is too slow');
+  for (let round = 0; round < 2; round++) {
+    fillWindow();
+    assert.equal([await forward(10), await forward(1 << 20), await forward(10)], ['answered', 'answered', 'the other node is too slow']);
+    second.overfull = false;
+    net.run(TICK_MS);
+  }
 });
 
 test('what is no entry is dropped when far too much is under way', () => {
