@@ -108,15 +108,14 @@ function changeVoters(log: CatalogLog, group: GroupSight): Next {
   // A dead voter may still come back, so it keeps its vote until somebody is ready to take it. Its own node has no room
   // for another replica before it is out.
   const blocks = dead !== undefined && coming.some(({ nodeId }) => nodeId === dead.nodeId);
-  // No new voter can become ready, because there is none or each needs the node of a voter that is going.
-  const awaitsNobody = coming.every(({ nodeId }) => going.some((voter) => voter.nodeId === nodeId));
-  if (dead !== undefined && (ready !== undefined || blocks || awaitsNobody)) return takeVote(log, group, dead);
+  if (dead !== undefined && (ready !== undefined || blocks || coming.length === 0)) return takeVote(log, group, dead);
   if (ready !== undefined) return holds(group, [...config.voters, ready]) ? { change: { kind: 'promote', replicaId: ready.replicaId } } : null;
-  if (!awaitsNobody) return null;
+  // A living voter goes early only if no new voter can catch up, because each needs the node of one that is going.
+  if (!coming.every(({ nodeId }) => going.some((voter) => voter.nodeId === nodeId))) return null;
   const due = coming.length === 0 ? going : going.filter((voter) => coming.some(({ nodeId }) => nodeId === voter.nodeId));
   const leaving = due.find(({ replicaId }) => replicaId !== self) ?? due[0];
   if (leaving === undefined) return null;
-  if (leaving.replicaId !== self) return takeVote(log, group, leaving);
+  if (leaving.replicaId !== self) return takeVote(log, group, leaving) ?? (dead === undefined ? null : takeVote(log, group, dead));
   const others = config.voters.filter(({ replicaId }) => replicaId !== self && group.isCaughtUp(replicaId));
   // If no voter stays, another one must still remove this replica, to make room for the new voter.
   const heir = others.find((voter) => !going.includes(voter)) ?? (going.length === config.voters.length ? others[0] : undefined);

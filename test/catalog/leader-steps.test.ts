@@ -100,6 +100,7 @@ test('after a reversed move, the voter that occupies the node of the new one goe
   assert.equal(next([2, 3], [[1, 2, 3, 4], []], 4), { kind: 'transfer', replicaId: 2 });
   assert.equal(next([], [[2, 3, 4], []], 4), { kind: 'transfer', replicaId: 2 });
   assert.equal(next([], [[2, 3, 4], []], 2, [3]), change('remove', { replicaId: 3 }));
+  assert.equal(next([1, 2], [[1, 2, 3, 4], []], 1, [3]), change('remove', { replicaId: 4 }), 'replica 3 may return');
   assert.is(next([2, 5], [[2, 3, 4], [5]], 2), null, 'replica 5 catches up first');
 });
 
