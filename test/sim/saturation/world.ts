@@ -1,5 +1,6 @@
 // A cluster with tiny write buffers, in which every node leads a log and is written to at full speed. The faults of
 // ../world.ts end before a deadlock would show. These runs test that every writer makes progress, also after a crash.
+import { NOBODY } from '../../../src/raft/types.ts';
 import { Cluster } from '../cluster.ts';
 import { Counters } from '../counters.ts';
 import { Apps } from '../operator/apps.ts';
@@ -64,8 +65,13 @@ export class SaturationWorld {
     for (const log of logs) await createLog({ site, apps: this.#apps }, log);
     await site.allIsWell();
     const cluster = new Cluster(site, site.prng.fork());
-    const leaders = () => new Set(logs.map((log) => cluster.leader(cluster.catalog.named(log))?.node));
-    await site.until(() => (leaders().size > 1 ? '' : 'one node leads all logs'));
+    await site.until(() => {
+      const leaders = logs.map((log) => cluster.leader(cluster.catalog.named(log)));
+      if (new Set(leaders.map((leader) => leader?.node)).size > 1) return '';
+      // The nodes do not balance so few logs.
+      leaders[0]?.replica.group.transferLeadership(NOBODY);
+      return 'one node leads all logs';
+    });
     for (const node of site.members) node.pace.slowness = DISK_SLOWNESS;
     return logs;
   }
