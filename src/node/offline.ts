@@ -122,7 +122,8 @@ async function examineLog(
   const deleted = found.folder.startsWith(`${TRASH}/`);
   // The files of a log that is being restored get a new log_uid one by one, so they may differ. The next start finishes
   // that.
-  const restoring = typeof descriptor !== 'string' && (descriptor.formerUid !== undefined && found.folder !== `${LOGS}/${found.uid}`);
+  const restoring = typeof descriptor !== 'string' && descriptor.formerUid !== undefined &&
+    (deleted ? descriptor.uid !== found.uid : found.folder !== `${LOGS}/${found.uid}`);
   const faults: string[] = [];
   if (typeof current.descriptor === 'string') faults.push(`${found.folder}/log.json: ${current.descriptor}`);
   else if (current.descriptor.uid !== found.uid && !deleted) faults.push(`${found.folder}/log.json: names another log_uid`);

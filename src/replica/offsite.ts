@@ -36,8 +36,11 @@ export interface Offsite {
   open(uid: string, log: LocalEntries): Promise<OffsiteLog>;
   /** Returns a view of the copy for one repair. The view may lack entries that are uploaded after its first read. */
   readCopy(): OffsiteCopy;
-  /** Called before a log is undeleted. Rejects if its files remain too damaged to replace the copy. */
-  repairDeleted(descriptor: LogDescriptor): Promise<void>;
+  /**
+   * Called before a log is undeleted. Rejects if its files remain too damaged to replace the copy. `yieldTurn` may
+   * reject to cancel the work.
+   */
+  repairDeleted(descriptor: LogDescriptor, yieldTurn: () => Promise<void>): Promise<void>;
 }
 
 export interface OffsiteCopy {

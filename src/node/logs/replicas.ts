@@ -399,7 +399,10 @@ export class Replicas {
   /** Checks that the files can be uploaded and relabeled, before the log leaves the trash. */
   async #checkTrash(trashUid: string, descriptor: LogDescriptor): Promise<void> {
     try {
-      await this.#context.offsite?.repairDeleted(descriptor);
+      await this.#context.offsite?.repairDeleted(descriptor, async () => {
+        await this.#context.yieldTurn();
+        if (this.#isStopping) throw new ProtocolError(ErrorCode.SHUTTING_DOWN);
+      });
       const generation = await this.#files.generationFolder(`${TRASH}/${trashUid}`);
       await checkRelabel(this.#context.disk, generation, Buffer.from(trashUid, 'hex'));
     } catch (error) {

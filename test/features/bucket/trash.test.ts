@@ -249,6 +249,27 @@ for (const ack of ['bucket', 'disk'] as const) {
   });
 }
 
+test('a log that has been undeleted before is repaired when it is undeleted again', async () => {
+  const shop = new Shop();
+  await shop.start();
+  await shop.undelete(await shop.spreadAndDelete());
+  const { uid } = shop.life.node.directory.find('orders').log;
+  await shop.story.finish(shop.life.logs.delete({ log: 'orders' }));
+  await shop.story.stage.pass(2);
+  shop.removeSegment(uid, '<oldest>');
+  assert.equal(await shop.undelete(uid), SPREAD);
+});
+
+test('a shutdown ends the check of a deleted log, which stays in the trash', async () => {
+  const shop = new Shop();
+  await shop.start();
+  const uid = await shop.spreadAndDelete();
+  const undeleting = shop.undelete(uid).catch(({ code }) => code);
+  await shop.deploy();
+  assert.equal([await undeleting, shop.trash], ['SHUTTING_DOWN', [uid]]);
+  assert.equal(await shop.undelete(uid), SPREAD);
+});
+
 test('a deleted log whose damaged record the bucket lacks is not undeleted, and uploads continue', async () => {
   const shop = new Shop('disk');
   await shop.start();

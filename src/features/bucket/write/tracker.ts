@@ -101,8 +101,8 @@ export class Tracker implements Offsite {
     return new BucketCopy(this.#traffic, this.#ports.disk);
   }
 
-  repairDeleted(descriptor: LogDescriptor): Promise<void> {
-    return repairDeletedLog(this.#ports, descriptor, this.readCopy());
+  repairDeleted(descriptor: LogDescriptor, yieldTurn: () => Promise<void>): Promise<void> {
+    return repairDeletedLog({ ...this.#ports, yieldTurn }, descriptor, this.readCopy());
   }
 
   /** Registers the logs that are on disk at startup. */
