@@ -16,7 +16,7 @@ import { Durability } from '../wire/ops.ts';
 import { removeOtherGenerations, Staging } from './catch-up/staging.ts';
 import type { Replacement, StagingOptions } from './catch-up/staging.ts';
 import type { ReplicaContext } from './context.ts';
-import { reportDamage } from './damage-reports.ts';
+import { reportDamage } from './catch-up/damage-reports.ts';
 import { RaftGroup } from './group/group.ts';
 import type { CatchUpOptions } from './group/ports.ts';
 import { describeStart, isLost, RaftScan, writeFounding } from './group/start.ts';

@@ -23,7 +23,7 @@ import { LogCommands } from './commands.ts';
 import type { ReplicaContext } from './context.ts';
 import { encodeControl, StateError } from './control.ts';
 import type { Control } from './control.ts';
-import { reportDamage } from './damage-reports.ts';
+import { reportDamage } from './catch-up/damage-reports.ts';
 import type { Condition, Seal } from './group/condition.ts';
 import type { RaftGroup } from './group/group.ts';
 import type { GroupEvents } from './group/ports.ts';

@@ -16,7 +16,7 @@ import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
 import { BUDGET_SEGMENTS, droppableOffset, isAtBudget, needsSpace, passedOffset } from './budget.ts';
 import type { ReplicaContext } from './context.ts';
 import { ControlType } from './control.ts';
-import { reportDamage } from './damage-reports.ts';
+import { reportDamage } from './catch-up/damage-reports.ts';
 import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION, compactionOf } from './modules/compaction/compaction.ts';
 import { ORIGINS } from './modules/forwards/origins.ts';
 import { orderOf } from './modules/kafka/record-order.ts';

@@ -3,7 +3,7 @@
 // the damage.
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { reportDamage } from '../../replica/damage-reports.ts';
+import { reportDamage } from '../../replica/catch-up/damage-reports.ts';
 import { checkSnapshots, type SnapshotFindings } from '../../replica/snapshot-check.ts';
 import { DamageError, describeDamage, messageOf } from '../../segment/damage.ts';
 import {

@@ -1,7 +1,7 @@
 // Logs and counts each damaged range once. Any read can find damage, including those of replication and of background
 // work, so the log's upkeep reports whatever the reader has not.
-import { type DamageRange, describeDamage } from '../segment/damage.ts';
-import type { ReplicaContext } from './context.ts';
+import { type DamageRange, describeDamage } from '../../segment/damage.ts';
+import type { ReplicaContext } from '../context.ts';
 
 const reported = new WeakSet<DamageRange>();
 
