@@ -1,6 +1,7 @@
 // An entry at which every replica of a schedule log starts a new segment. Replicas roll their segments
 // independently and delete only whole ones. Without this entry, a follower would keep finished records in the
-// same file as the copies of the pending ones. Ordered compaction writes it before a block that has no copies.
+// same file as the copies of the pending ones. Ordered compaction writes it before a block that has no copies, and
+// an erasure writes it while append times do not advance.
 import { baseOffset, batchSize, buildControlBatch, isControl } from '../wire/batch.ts';
 import { readU64 } from '../wire/bytes.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';

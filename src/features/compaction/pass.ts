@@ -3,6 +3,7 @@
 // Invariant: a trim follows, in the log and in the same term, every copy and every later record that it relies on. So
 // no replica, backup or bucket can have the trim without them.
 import { recordEnd } from '../../replica/records/unpack.ts';
+import { SEGMENT_BREAK } from '../../replica/segment-break.ts';
 import { segmentAgeMsMax } from '../../replica/settings.ts';
 import { assert } from '../../wire/assert.ts';
 import { appendTime } from '../../wire/batch.ts';
@@ -87,11 +88,24 @@ export class Pass {
     assert(this.#copier.pendingBytes === 0, 'the copies precede the trim');
     const run = this.#run;
     await run.committed();
+    if (trim.tombstones > 0) this.#endSegmentsOf(trim.tombstoneMs);
     const remainder = await this.#remainderFrom(trim.end);
     run.store(withTrim(run.state, trim, remainder));
     run.replica.writes.trimByRetention(trim.end);
     this.#onTrim();
     await run.committed();
+  }
+
+  /**
+   * A replica normally ends a segment by its age. If append times do not advance because of a wrong clock, a break must
+   * end it, or a follower could keep an erased value beside records that no pass of this erasure trims.
+   */
+  #endSegmentsOf(tombstoneMs: number): void {
+    const { replica } = this.#run;
+    const nextTimeMs = Math.max(replica.log.lastAppendTime, replica.context.clock.nowMs());
+    if (nextTimeMs - tombstoneMs > segmentAgeMsMax(replica.descriptor.settings)) return;
+    replica.log.completeSegment();
+    replica.propose(SEGMENT_BREAK);
   }
 
   async #remainderFrom(offset: number): Promise<Remainder> {

@@ -15,8 +15,10 @@ const test = suite('sim/compaction/erasure/reports');
 const TABLE = { log: 'customers' };
 const RETAIN_SECONDS = 10;
 
-async function begin() {
-  const story = await new Story(3).start();
+async function begin(clocksAheadMs = 0) {
+  const story = new Story(3);
+  for (const { clock } of story.nodes) clock.jumpWall(clocksAheadMs);
+  await story.start();
   const logs = story.nodes[0]!.service!.open(ADMIN);
   await story.finish(logs.create(TABLE.log, { ...DEFAULT_SETTINGS, compressions: UNCOMPRESSED_ONLY }));
   await story.finish(logs.alter(TABLE, { compact: true, retainMs: RETAIN_SECONDS * 1_000 }));
@@ -39,6 +41,30 @@ test('cluster status names a stopped node that misses an erasure, until it has r
   await story.start();
   await story.pass(20);
   assert.match(describe(await status()), 'All is well.');
+});
+
+test('a follower that learns late of a trim erases the value, although append times do not advance', async () => {
+  const { story, write } = await begin(86_400_000);
+  const [leader, , follower] = story.nodes;
+  await write('first', 'written in the future');
+  await story.transfer(TABLE.log, leader);
+  for (const { clock } of story.nodes) clock.correct();
+  // The nodes believe the corrected time after ten minutes.
+  await story.pass(660);
+  await write('a', 'secret');
+  await write('a', null);
+  await story.pass(RETAIN_SECONDS / 2);
+  await write('neighbor', 'kept');
+  await story.until(() => leader.node.directory.find(TABLE.log).here.replica.logStart > 2, 900);
+  kill(follower);
+  await story.pass(0.5);
+  await write('later', 'kept');
+  await story.start();
+  await story.pass(2 * RETAIN_SECONDS + 70);
+  const files = story.nodes.flatMap(({ name, disk }) =>
+    disk.media.files().flatMap(([path]) => (disk.contents(path).includes('secret') ? [`${name} ${path}`] : [])),
+  );
+  assert.equal(files, []);
 });
 
 test('a schedule log is reported while it has a due value that the full log refuses', async () => {
