@@ -62,7 +62,9 @@ test('a follower that learns late of a trim erases the value, although append ti
   await story.start();
   await story.pass(2 * RETAIN_SECONDS + 70);
   const files = story.nodes.flatMap(({ name, disk }) =>
-    disk.media.files().flatMap(([path]) => (disk.contents(path).includes('secret') ? [`${name} ${path}`] : [])),
+    disk.media
+      .files()
+      .flatMap(([path]) => (disk.contents(path).includes('secret') ? [`${name} ${path}`] : [])),
   );
   assert.equal(files, []);
 });
