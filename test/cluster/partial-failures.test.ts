@@ -60,6 +60,27 @@ test('a hung leader passes on its busy and idle logs, and is unready from 15 s u
   assert.equal(await story.read(first, 'default'), ['0:a', '1:b', '2:c', '3:d']);
 });
 
+test('a slow leader passes on its log although the other disks have stalled within the last minute', async () => {
+  const story = await settled();
+  const [first, second] = story.nodes;
+  const resumers = story.nodes.map((node) => hang(node));
+  await tryAppend(story, second, 'default', 'b');
+  await story.pass(5);
+  for (const resume of resumers) resume();
+  await story.pass(10);
+  assert.is(story.leaderOf('default'), first);
+  first.delayDisk = ({ call }, proceed) => {
+    if (call === 'sync') story.scheduler.after(7e6, proceed);
+    return call === 'sync';
+  };
+  const began = secondsOf(story);
+  while (story.leaderOf('default') === first && secondsOf(story) - began < 20) {
+    void tryAppend(story, second, 'default', 'c');
+    await story.pass(1);
+  }
+  assert.ok(secondsOf(story) - began < 15, `the lead moved after ${secondsOf(story) - began} s`);
+});
+
 test('a reader that waits at a hung follower is told to retry, and then gets the records', async () => {
   const story = await settled();
   const [first, second] = story.nodes;

@@ -49,8 +49,8 @@ export class Evacuation {
   readonly #lags = new WeakMap<RaftNode, Mark>();
   /** The durable index at the last attempt to move the lead. */
   readonly #attempts = new WeakMap<RaftNode, Mark>();
-  /** True if a log has lagged since the disk became stuck, which shows that other disks are working. */
-  #hasLagged = false;
+  /** When a log first lagged since the disk became stuck, which shows that other disks are working. Otherwise null. */
+  #laggedSinceMs: number | null = null;
   #lookedMs = 0;
 
   constructor(parts: ClusterParts, paths: Paths) {
@@ -62,7 +62,7 @@ export class Evacuation {
     const { replicas, context } = this.#parts;
     const { nowMs, oldestMs, isStuck } = context.diskHealth;
     if (nowMs - this.#lookedMs < LOOK_EVERY_MS) return;
-    this.#hasLagged &&= isStuck;
+    if (!isStuck) this.#laggedSinceMs = null;
     // No log can lag while the disk is idle.
     if (oldestMs === 0 && !isStuck && this.#paths.longestMs < APART_MS) return;
     this.#lookedMs = nowMs;
@@ -84,17 +84,22 @@ export class Evacuation {
   #diskNeed(core: RaftNode): Need | null {
     const { diskHealth } = this.#parts.context;
     const isLagging = this.#isLagging(core);
-    if (isLagging) diskHealth.noteLag();
-    this.#hasLagged ||= isLagging;
+    if (isLagging) {
+      diskHealth.noteLag();
+      this.#laggedSinceMs ??= diskHealth.nowMs - LAG_MS;
+    }
+    const hasLagged = this.#laggedSinceMs !== null;
     const isUrgent = diskHealth.isFailing || diskHealth.oldestMs >= URGENT_STALL_MS;
     // Idle logs move too, or each would hold up its next append.
     const isNeeded =
-      isUrgent || isLagging || (this.#hasLagged && diskHealth.oldestMs >= AFTER_MS.passRequestsOn);
-    if (!isNeeded || !this.#canOthersCommit(core, this.#hasLagged)) return null;
+      isUrgent || isLagging || (hasLagged && diskHealth.oldestMs >= AFTER_MS.passRequestsOn);
+    if (!isNeeded || !this.#canOthersCommit(core, hasLagged)) return null;
     if (isUrgent) return { cause: 'disk', excluded: DISK_STUCK, mayResign: true };
     // An heir with a broken path would soon pass the lead back.
     const ofPaths = this.#paths.longestMs === 0 ? PATH_BROKEN : 0;
-    return { cause: 'disk', excluded: DISK_STUCK | DISK_SUSPECT | ofPaths, mayResign: false };
+    // A series of slow syncs holds up appends as one long stall does.
+    const isLasting = diskHealth.nowMs - this.#laggedSinceMs! >= URGENT_STALL_MS;
+    return { cause: 'disk', excluded: DISK_STUCK | (isLasting ? 0 : DISK_SUSPECT) | ofPaths, mayResign: false };
   }
 
   /** Under load the commit index often exceeds the durable index, so this follows one entry at a time. */
