@@ -235,5 +235,9 @@ export class TakeoverWorld {
 }
 
 async function promote({ app }: Site, log: string): Promise<number> {
-  return (await invoke(app, MIRROR_ROLE, { log, promotes: 1 })).sourceOffset!;
+  for (;;) {
+    const { sourceOffset, warnings } = await invoke(app, MIRROR_ROLE, { log, promotes: 1 });
+    // A disk error can prevent the creation of a reader. The operator then does what the warning says.
+    if (!warnings.some((warning) => warning.includes('promote it again'))) return sourceOffset!;
+  }
 }
