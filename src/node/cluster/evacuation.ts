@@ -91,15 +91,18 @@ export class Evacuation {
     const hasLagged = this.#laggedSinceMs !== null;
     const isUrgent = diskHealth.isFailing || diskHealth.oldestMs >= URGENT_STALL_MS;
     // Idle logs move too, or each would hold up its next append.
-    const isNeeded =
-      isUrgent || isLagging || (hasLagged && diskHealth.oldestMs >= AFTER_MS.passRequestsOn);
+    const isNeeded = isUrgent || isLagging || (hasLagged && diskHealth.oldestMs >= AFTER_MS.passRequestsOn);
     if (!isNeeded || !this.#canOthersCommit(core, hasLagged)) return null;
     if (isUrgent) return { cause: 'disk', excluded: DISK_STUCK, mayResign: true };
     // An heir with a broken path would soon pass the lead back.
     const ofPaths = this.#paths.longestMs === 0 ? PATH_BROKEN : 0;
     // A series of slow syncs holds up appends as one long stall does.
     const isLasting = diskHealth.nowMs - this.#laggedSinceMs! >= URGENT_STALL_MS;
-    return { cause: 'disk', excluded: DISK_STUCK | (isLasting ? 0 : DISK_SUSPECT) | ofPaths, mayResign: false };
+    return {
+      cause: 'disk',
+      excluded: DISK_STUCK | (isLasting ? 0 : DISK_SUSPECT) | ofPaths,
+      mayResign: false,
+    };
   }
 
   /** Under load the commit index often exceeds the durable index, so this follows one entry at a time. */
