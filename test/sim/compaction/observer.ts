@@ -39,7 +39,7 @@ export class Observer {
   /** Returns a function that ends the observation. */
   install(): () => void {
     const { prototype } = LogReplica;
-    const { append, apply, committed } = prototype;
+    const { append, apply, committed, leading } = prototype;
     const observer = this;
     prototype.append = function (buffer, start, end, appendTime, dataBytes) {
       const index = append.call(this, buffer, start, end, appendTime, dataBytes);
@@ -54,7 +54,12 @@ export class Observer {
       committed.call(this, index);
       observer.catchUp(this);
     };
-    return () => void Object.assign(prototype, { append, apply, committed });
+    // A sole voter applies its entries while it opens, and may serve them and crash before it commits another.
+    prototype.leading = function () {
+      leading.call(this);
+      observer.catchUp(this);
+    };
+    return () => void Object.assign(prototype, { append, apply, committed, leading });
   }
 
   /** Gives the model every entry that the replica has applied. */
