@@ -478,6 +478,11 @@ export class SegmentedLog {
     return this.#repairs.firstTermOf(range);
   }
 
+  /** The term of the last entry of `range` if the head of the next segment has it, or else null. */
+  lastTermOf({ lastIndex }: DamageRange): number | null {
+    return this.#list.segments.find(({ firstIndex }) => firstIndex === lastIndex + 1)?.termBefore || null;
+  }
+
   get missingSegments(): MissingSegments {
     return new MissingSegments(this.#options, this.parts);
   }

@@ -64,8 +64,18 @@ export class Borrower implements EntrySource {
 
   /** Fetches as much from both ends of the span as the lenders have, and about `bytesMax` at most. Rejects with DiskError. */
   async fetch(span: DamageRange, bytesMax: number): Promise<SpanEntries> {
+    const anchorIndex = span.lastIndex;
+    const proof = await this.#proofFor(anchorIndex);
+    const entries = await this.#fetchEnds(span, proof, bytesMax);
+    if (entries.prefix.length + entries.suffix.length > 0 || this.isOver) return entries;
+    // A lender that has missed the anchor's term can still prove a span whose last term is in a segment's head.
+    const anchorTerm = this.#ports.log.lastTermOf(span);
+    if (anchorTerm === null || anchorTerm >= proof.anchorTerm) return entries;
+    return this.#fetchEnds(span, { ...proof, anchorIndex, anchorTerm }, bytesMax);
+  }
+
+  async #fetchEnds(span: DamageRange, proof: Proof, bytesMax: number): Promise<SpanEntries> {
     const { firstIndex, lastIndex } = span;
-    const proof = await this.#proofFor(lastIndex);
     let prefix = await this.#fetchRun(firstIndex, lastIndex, proof, bytesMax);
     // A lender that has missed the anchor's term can still prove an entry whose header is intact here.
     const anchorTerm =

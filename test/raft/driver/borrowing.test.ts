@@ -162,6 +162,21 @@ for (const [termsAhead, perSegment] of [
   });
 }
 
+test('a missing segment is borrowed from a replica that has missed the next term', async () => {
+  const { cluster, leader: lender, entries } = await filled(10);
+  const { lastIndex } = lender.log;
+  lender.crash({ keep: 'all' });
+  const [borrower] = cluster.running;
+  borrower.log.completeSegment();
+  await cluster.until('the next term', () => borrower.log.lastIndex > lastIndex);
+  await cluster.settle();
+  assert.is(borrower.log.parts.list.last.firstIndex, lastIndex + 1);
+  for (const member of cluster.running) member.crash({ keep: 'all' });
+  borrower.disk.vanish(segmentsOf(borrower).at(-2));
+  for (const member of [borrower, lender]) await member.start(true);
+  await expectRepaired(cluster, entries);
+});
+
 test('a replica keeps asking until the node with the only good copy returns', async () => {
   const { cluster, entries } = await filled();
   await damageAll(cluster, 'zeroBlock', [[3], [3]]);
