@@ -36,12 +36,16 @@ export class SoftPositionWorkload implements Workload {
 
   async resume({ client, loss, facts }: Branch): Promise<void> {
     await alter(client, this.log, { dropRead: true });
-    const { nextOffset } = await stateOf(client, this.log);
+    const { logStart, nextOffset } = await stateOf(client, this.log);
     const offset = await this.#offset(client);
     const candidates = loss.candidates(NONE, this.#offsets).map((value) => Math.min(value, nextOffset));
-    // A log that has lost its drop-read setting deletes its soft positions.
+    const intact = loss.log.entries.filter((entry) => !loss.destroyed.includes(entry));
+    const isStartLost = !intact.some((entry) => entry.records.length > 0 && entry.offset < logStart);
     facts.add('the soft position', offset, {
       positions: candidates.includes(offset),
+      // A log that has lost its oldest records starts after them, and a soft position is never below the start.
+      records: isStartLost && offset === logStart && candidates.some((one) => one !== NONE && one < logStart),
+      // A log that has lost its drop-read setting deletes its soft positions.
       stream: offset === NONE && loss.erases(this.#dropRead!),
     });
   }
