@@ -40,6 +40,7 @@ async function backUpAfterWrongClock(aheadMs) {
 
 for (const [clock, aheadMs] of [
   ['correct', 0],
+  ['five seconds ahead', 5000],
   ['ten minutes ahead', 10 * MINUTE],
   ['a year ahead', YEAR],
 ]) {

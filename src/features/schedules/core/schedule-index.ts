@@ -23,8 +23,10 @@ import { PendingTable } from './table.ts';
 const IDS_PER_MS = 1_024;
 /** Beyond this time, ids would soon exceed the safe integer range. */
 const ID_TIME_MS_MAX = 8e12;
-/** Ids may be this far ahead of the clock, as after a large batch or a leader change, and continue without a gap. */
+/** Ids may be this far ahead of the clock, as after a large batch or a leader change, without skipping a period. */
 const ID_LEAD_MS_MAX = 10_000;
+/** The first id after loading skips fewer ids than this if the clock is behind. It is about one second of ids. */
+const ID_GAP_MAX = 2 ** 20;
 /** About 12 days. The range of ids has room for more than 5,000 of these periods. */
 const ID_PERIOD_MS = 2 ** 30;
 
@@ -45,6 +47,7 @@ export class ScheduleIndex {
   /** Called with the idempotency key of a record that is removed from the table. */
   onKeyLeft: (key: RequestKey, removal: Removal) => void = () => {};
   readonly #keepsFrom: number;
+  #hasAssigned = false;
   /**
    * The released records that were still in the outbox at a gap in the numbering. Each id maps to its number, or to
    * Infinity if that number was assigned again.
@@ -96,13 +99,17 @@ export class ScheduleIndex {
   /**
    * Returns the first id for a new request. Ids must rise, but they must also keep following a clock that was set
    * back, because a restored log would repeat ids that only count on from `nextId`. Whole periods are therefore
-   * added to such a clock. `salt` changes with a restore, in case the clock repeats the time of a lost id.
+   * added to such a clock. If it is only slightly behind, the first id leaves a gap that depends on the time.
+   * `salt` changes with a restore, in case the clock repeats the time of a lost id.
    */
   idAt(nowMs: number, salt = 0): number {
     const behindMs = this.nextId / IDS_PER_MS - ID_LEAD_MS_MAX - nowMs;
     const periods = Math.max(0, Math.ceil(behindMs / ID_PERIOD_MS));
     const timeMs = Math.min(nowMs + periods * ID_PERIOD_MS, ID_TIME_MS_MAX);
-    return Math.max(this.nextId, timeMs * IDS_PER_MS + (salt % IDS_PER_MS));
+    const id = timeMs * IDS_PER_MS + (salt % IDS_PER_MS);
+    const gap = this.#hasAssigned ? 0 : id % ID_GAP_MAX;
+    this.#hasAssigned = true;
+    return id >= this.nextId ? id : this.nextId + gap;
   }
 
   /** Applies an entry. `size` is its encoded length in bytes. A delay in it starts at `monotonicMs`. */
