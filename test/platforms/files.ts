@@ -7,11 +7,14 @@ import { buildSidelog } from '../support/containers/image.ts';
 import { blocksOf } from '../support/manual.ts';
 
 export function addRecipes(directory: string): void {
-  const [running, backup, deploying] = ['running', 'backup', 'deploying'].map(
-    (page) => `docs/operating/${page}.md`,
-  );
-  const restoreOnAnyNode = blocksOf(backup, 'sh').filter((block) => /sidelog\.(restored|before)/.test(block));
-  const startSingleNode = blocksOf(backup, 'text').filter((block) => block.startsWith('systemctl start'));
+  const [running, restoring, deploying] = [
+    'operating/running',
+    'emergencies/restore-a-backup',
+    'operating/deploying',
+  ].map((page) => `docs/${page}.md`);
+  // The last block starts the nodes of a cluster.
+  const restoreOnAnyNode = blocksOf(restoring, 'sh', 'Commands').slice(0, -1);
+  const startSingleNode = blocksOf(restoring, 'text', 'Commands');
   const recipes = {
     install: blocksOf(running, 'text', 'Run as a systemd service')[0],
     restore: [...restoreOnAnyNode, ...startSingleNode].join('test $? = 0\n'),
