@@ -143,10 +143,7 @@ export class KeyIndex implements DerivedIndex {
   /** Called about once a second. */
   tick(): void {
     this.#context.files.closeUnused();
-    const runs = this.parts?.runs ?? [];
-    const trimmedCount =
-      runs.findLastIndex((run) => run.coverage.lastIndex < this.replica.log.firstIndex) + 1;
-    this.#discard(runs.splice(0, trimmedCount));
+    this.#discardTrimmedRuns();
     for (const job of this.#jobs) job.resume();
     this.catchUp();
     this.#announce();
@@ -302,10 +299,19 @@ export class KeyIndex implements DerivedIndex {
       const options = { salt: hasher.salt, start: this.replica.log.start, checkWanted };
       const merged = await mergeRuns(this.#context, inputs, options);
       this.#discard(isWanted() ? runs.splice(runs.indexOf(inputs[0]!), inputs.length, merged) : [merged]);
+      // The merged run leaves out deleted segments, so older runs would no longer be adjacent to it.
+      this.#discardTrimmedRuns();
     } catch (error) {
       if (!(error instanceof BadRunError)) throw error;
       this.rebuild(error);
     }
+  }
+
+  #discardTrimmedRuns(): void {
+    const runs = this.parts?.runs ?? [];
+    const trimmedCount =
+      runs.findLastIndex((run) => run.coverage.lastIndex < this.replica.log.firstIndex) + 1;
+    this.#discard(runs.splice(0, trimmedCount));
   }
 
   /** A file that cannot be deleted now is deleted when the index is next loaded. */
