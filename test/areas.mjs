@@ -902,7 +902,12 @@ export const AREAS = {
       'conformance/test/inconclusive',
       'conformance/test/run',
     ],
-    long: ['conformance/selftest', 'conformance/test/ending', 'conformance/test/unknown-outcomes'],
+    long: [
+      'conformance/selftest',
+      'conformance/test/ending',
+      'conformance/test/lost-batch',
+      'conformance/test/unknown-outcomes',
+    ],
     steps: [
       'conformance',
       'clients',

@@ -33,6 +33,8 @@ interface Item {
   readonly batch: Buffer;
   /** For conditional writers. */
   expected: bigint;
+  /** Whether all earlier batches of the writer had been answered when this one was last sent. */
+  wasOldest: boolean;
 }
 
 /** Unanswered requests of one writer. */
@@ -197,6 +199,7 @@ class Writer {
         while (open.length < IN_FLIGHT_MAX && (resend.length > 0 || !this.owner.over)) {
           const item = resend.shift() ?? this.next();
           item.expected = expected;
+          item.wasOldest = open.length === 0;
           if (expected !== NONE) expected += BigInt(item.count);
           const sending = begin(this.history, item.mark, item.count, this.kind === 'idempotent', performance.now());
           open.push({ id: client.request('PRODUCE', { log, batch: item.batch, expected_offset: item.expected, timeout_ms: 20_000 }), item, sending });
@@ -226,6 +229,10 @@ class Writer {
     if (this.kind === 'idempotent' && !REPEATED.includes(answer.status)) {
       throw new Failure('an idempotent writer during the crash run', 'OK, or an error after which it can send again', `${answer.status}: ${answer.error.message} (${item.mark})`);
     }
+    // Every earlier batch was acknowledged, so another attempt would get the same answer.
+    if (answer.status === 'SEQ_GAP' && item.wasOldest) {
+      throw new Failure('a batch whose predecessors were all acknowledged', 'no SEQ_GAP, because none of them may be lost', `SEQ_GAP (${item.mark})`);
+    }
     // What a stopping server refuses is sent again to its successor.
     if (this.kind === 'idempotent') throw new Failure('a sending that has to be repeated', 'OK', this.endConnection(client, answer.status));
     return answer.status === 'OFFSET_MISMATCH';
@@ -244,7 +251,7 @@ class Writer {
     this.paddedMs = performance.now();
     const records = Array.from({ length: count }, (_, i) => ({ key: Buffer.alloc(i === 0 ? paddingSize : 0, mark), value: `${mark}#${i}` }));
     const producer = this.producer === null ? undefined : { ...this.producer, seq: this.seq++ };
-    return { mark, count, batch: buildBatch({ records, producer }), expected: NONE };
+    return { mark, count, batch: buildBatch({ records, producer }), expected: NONE, wasOldest: false };
   }
 }
 
