@@ -173,12 +173,17 @@ export const pressureCases = [
         frame.writeUInt32BE(1_000 + i, 8);
         client.conn.socket.write(frame);
       }
-      for (let i = 0; i < 20; i++) {
-        await produce(helper, log, 'x');
-        await fetch(helper, { log, from: 1, max_bytes: 1 << 20 });
+      try {
+        for (let i = 0; i < 20; i++) {
+          await produce(helper, log, 'x');
+          await fetch(helper, { log, from: 1, max_bytes: 1 << 20 });
+        }
+      } finally {
+        // A server that queues the answers stalls meanwhile, and a timeout alone would be inconclusive.
+        for (let i = 0; i < 20 && helper.conn.ended === null; i++) await helper.okAnswer('PING', helper.request('PING', {}), t.ms(60_000));
+        const grown = pidMemory(t) - before;
+        if (!Number.isNaN(grown)) t.ok(grown < 300 * 1024, 'less than 300 MiB for answers that nobody takes', `${grown >> 10} MiB`);
       }
-      const grown = pidMemory(t) - before;
-      if (!Number.isNaN(grown)) t.ok(grown < 300 * 1024, 'less than 300 MiB for answers that nobody takes', `${grown >> 10} MiB`);
     }),
 
   define('flood-allowed', '10,000 frames without effect within a second do not end the connection.', 'SESS-41',
