@@ -8,7 +8,8 @@ import type { OptionValues } from '../command.ts';
 import { withClient } from '../connection.ts';
 import { counted } from '../output/output.ts';
 
-const RESPONSE_TIMEOUT_MS = 5000;
+/** The list of logs takes three of these seconds, because the server waits that long for the lost log's leader. */
+const RESPONSE_TIMEOUT_MS = 10_000;
 const LOGS_AT_ONCE = 16;
 const IF_MISSING = 'those that no remaining replica has are lost';
 const UNCHECKED =
