@@ -1,6 +1,7 @@
 // A fake server for tests of clients: answers well out of a MockStore, does what the script's rules
 // say, and reports as events what the client sent, with what the client did wrong.
 import * as net from 'node:net';
+import { resetSocket } from '../net/reset.ts';
 import { DecodeError, decodeRequest } from '../wire/codec.ts';
 import { FLAG_RESPONSE, FrameSplitter } from '../wire/frame.ts';
 import type { Frame } from '../wire/frame.ts';
@@ -170,7 +171,7 @@ class MockConnection {
       if (instead !== null) this.send(rule.twice === true ? [...instead, ...instead] : instead);
       if (rule.goaway !== undefined && rule.grace_ms === undefined && name !== null) this.socket.end();
       if (rule.close === 'fin') this.socket.end();
-      if (rule.close === 'reset') this.socket.resetAndDestroy();
+      if (rule.close === 'reset') resetSocket(this.socket);
     };
     if (rule.delay_ms === undefined) act();
     else setTimeout(act, rule.delay_ms);

@@ -7,6 +7,7 @@ import { Failure, HarnessError, TimingFailure } from '../engine/failure.ts';
 import { FrameSplitter } from '../wire/frame.ts';
 import type { Frame } from '../wire/frame.ts';
 import { opLabel } from '../wire/layouts.ts';
+import { resetSocket } from './reset.ts';
 import { Trace } from './trace.ts';
 
 export interface Endpoint {
@@ -153,7 +154,7 @@ export class Conn {
   reset(): void {
     this.trace.note('we reset the connection');
     if (this.socket instanceof tls.TLSSocket) this.socket.destroy();
-    else this.socket.resetAndDestroy();
+    else resetSocket(this.socket);
   }
 
   startFraming(): void {

@@ -3,6 +3,7 @@
 // passes on at once what a mutation does not care for, and keeps back-pressure.
 import * as net from 'node:net';
 import type { Endpoint } from '../net/conn.ts';
+import { resetSocket } from '../net/reset.ts';
 import { FLAG_MORE, FLAG_RESPONSE, FRAME_HEADER_SIZE } from '../wire/frame.ts';
 import type { Frame } from '../wire/frame.ts';
 
@@ -167,8 +168,8 @@ class ProxyLink implements Link {
       this.toClient(this.serverCut.rest());
       if (!(this.mutation.serverEnded?.(this) ?? false)) this.client.end();
     });
-    this.client.on('error', () => this.upstream.resetAndDestroy());
-    this.upstream.on('error', () => this.client.resetAndDestroy());
+    this.client.on('error', () => resetSocket(this.upstream));
+    this.upstream.on('error', () => resetSocket(this.client));
     this.client.on('close', () => this.destroy());
   }
 
