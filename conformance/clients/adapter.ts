@@ -71,12 +71,18 @@ export class Adapter {
       journal.fail(new Failure('the adapter has ended', 'that it runs on', `exit ${code ?? signal}`));
     });
     child.stdin.on('error', () => undefined); // its exit says more
+    child.stdin.on('drain', () => journal.note(`${prefix}the pipe has taken all commands`));
     createInterface({ input: child.stdout }).on('line', (line) => this.#take(line));
     createInterface({ input: child.stderr }).on('line', (line) => journal.note(`${prefix}stderr: ${line}`));
   }
 
   get pid(): number {
     return this.#child.pid!;
+  }
+
+  /** Bytes of commands that have not left this process yet. */
+  get unsentSize(): number {
+    return this.#child.stdin.writableLength;
   }
 
   /** Returns the command's number. */

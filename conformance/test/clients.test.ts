@@ -78,6 +78,21 @@ test('a failure is told with its rule and what happened, and a SHOULD only warns
   assert.match(warned.stdout, /^# seeds 1 to 6$/m, 'a run that passes prints its seeds');
 });
 
+test('the time that a large command takes to reach the adapter does not count against the client', async () => {
+  // The relay stops for longer than the patience of a case, at the first chunk that ends no line.
+  const relay = `let pauseMs = 11_000;
+    for await (const chunk of process.stdin) {
+      if (!chunk.includes(10)) await new Promise((resolve) => setTimeout(resolve, pauseMs)).then(() => (pauseMs = 0));
+      process.stdout.write(chunk);
+    }`;
+  const adapter = (await buildTypeScript([], temporaryFolder())).command;
+  const script = 'relay=$1; shift; "$0" --input-type=module -e "$relay" | "$@"';
+  const program = { command: ['sh', '-c', script, process.execPath, relay, ...adapter] };
+  const large = clientCases.find(({ id }) => id === 'client/frames/reads-while-writing')!;
+  const { status, reason } = await runClientCase(large, { program, scale: 2, level: 'should', far: null });
+  assert.is(status, 'pass', reason);
+});
+
 test('a seeded failure shows its seed and timeline, and a command that repeats it', async () => {
   const report = join(temporaryFolder(), 'report.html');
   const options = ['--case', 'seeded/appends', '--seed', '7', '--seeds', '3', '--report', `html=${report}`];

@@ -9,7 +9,7 @@ import { OP_NAMES } from '../../wire/layouts.ts';
 import type { ClientCase } from '../case.ts';
 import { clientArea } from '../case.ts';
 import type { ClientContext } from '../context.ts';
-import { APPENDS, LOG } from '../context.ts';
+import { APPENDS, LOG, START_MS } from '../context.ts';
 import type { Edit, Request } from '../server/request.ts';
 import { editFields, refusal, withPayload } from '../server/request.ts';
 import { endsConnection, fill, storedOnceOrUnknown } from './help.ts';
@@ -85,6 +85,8 @@ const readsWhileWriting = define(
     const fetch = await t.hold(['FETCH', 'SUBSCRIBE'], read);
     fetch.connection.stallsAt = 32 << 10;
     const append = t.append('w'.repeat(LARGE_SIZE));
+    // A busy suite needs many turns of its event loop to write the command, which is not the client's delay.
+    await t.journal.within(START_MS * t.settings.scale, () => t.adapter.unsentSize === 0);
     const isBeside = (): boolean => fetch.connection.isStalled;
     await t.journal.within(t.patienceMs, () => isBeside() || t.adapter.answers.has(append));
     if (!isBeside()) throw new Skip('pipelining', 'the client sends no large request beside a read');
