@@ -21,6 +21,8 @@ export interface Offsite {
    * cannot be undeleted. A new descriptor is already on disk.
    */
   changed(uid: string, descriptor: LogDescriptor | null): void;
+  /** The first entry of a log that an upload is reading, or Infinity if no upload needs the log's files. */
+  neededFromIndex(uid: string): number;
   /** Reports that a deleted log is being removed from the trash. */
   purged(uid: string): void;
   /**

@@ -127,11 +127,17 @@ export class Trash {
   /** Removes the logs that were kept long enough, one after another. After a failure, the next tick continues. */
   tick(): void {
     if (this.#isClosed) return;
-    void this.#removeOldest((entry) => this.#ageMs(entry) >= this.#keepMsOf(entry))?.then(async () => {
+    void this.#removeOldest((entry) => this.#isDue(entry))?.then(async () => {
       // Deletions wait for a removal, so they go first.
       await this.#burying;
       if (this.#halfRemoved === null) this.tick();
     });
+  }
+
+  /** An upload that is reading the log delays its removal, because a missing file would restart the whole upload. */
+  #isDue(entry: LogDescriptor): boolean {
+    if (this.#ageMs(entry) < this.#keepMsOf(entry)) return false;
+    return (this.#context.offsite?.neededFromIndex(entry.uid) ?? Infinity) === Infinity;
   }
 
   #keepMsOf({ name, trashKeepMs = 0 }: LogDescriptor): number {

@@ -146,6 +146,49 @@ test('uploads that trims have overtaken do not use up the retries for a deleted 
   assert.not.ok(events.includes('deleted log is not kept in the bucket'));
 });
 
+/** Creates and deletes ten logs. The upload of each one waits until the trash is due to remove it. */
+async function uploadTemporaryLogs(hasHolds: boolean) {
+  const story = new Story(SEED);
+  story.trashKeepMs = 0;
+  const host = story.newHost();
+  const life = await story.start(host, 'disk');
+  const errors: string[] = [];
+  host.onLogged = (level, event) => void (level === 'error' && errors.push(event));
+  const { offsite } = life.node.context;
+  if (!hasHolds) offsite.neededFromIndex = () => Infinity;
+  const firstPack = life.owner!.status.lastPack;
+  let resumePrevious = (): void => {};
+  for (let round = 0; round < 10; round++) {
+    const log = `temporary-${round}`;
+    const uid = await story.finish(life.logs.create(log, DEFAULT_SETTINGS));
+    const { reader } = offsite.logs.get(uid.toString('hex'));
+    const resume = resumePrevious;
+    const resumed = new Promise<void>((resolve) => (resumePrevious = resolve));
+    const read = reader.readOrSkip.bind(reader);
+    reader.readOrSkip = (...range) => resumed.then(() => read(...range));
+    await story.finish(append(life, log, 'value'));
+    resume();
+    await story.stage.pass(20);
+    await story.finish(life.logs.delete({ log }));
+    await story.stage.pass(5);
+  }
+  const packs = life.owner!.status.lastPack - firstPack;
+  resumePrevious();
+  await story.stage.pass(60);
+  assert.equal(await story.finish(host.disk.list('trash')), [], 'the trash is emptied after the upload');
+  return { packs, errors };
+}
+
+test('uploads complete although the trash expires a log of each one', async () => {
+  const { packs, errors } = await uploadTemporaryLogs(true);
+  assert.ok(packs >= 9, `${packs} packs`);
+  assert.equal(errors, []);
+});
+
+test('logs that leave the trash during several uploads in a row are not reported as a disk error', async () => {
+  assert.equal((await uploadTemporaryLogs(false)).errors, []);
+});
+
 test('a log that stays unreadable is reported', async () => {
   const { story, host, life, errors, isUploadRead } = await busyOwner();
   const open = host.disk.open.bind(host.disk);

@@ -311,6 +311,9 @@ test('logs that leave the trash while bases read them cause no warning about the
   await shop.fillAndDelete();
   for (let round = 0; round < 4; round++) {
     await shop.story.stage.pass(HOUR_SECONDS + 60);
+    assert.is(shop.trash.length, 1, 'the base delays the expiry, so only a full disk removes the log');
+    shop.life.node.replicas.trash.makeRoom();
+    await shop.story.stage.pass(1);
     assert.equal([shop.trash, stalled.length > 0], [[], true]);
     if (round < 3) await shop.fillAndDelete();
     for (const resume of stalled.splice(0)) resume();

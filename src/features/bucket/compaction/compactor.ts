@@ -13,7 +13,6 @@ import { Alarm } from '../alarm.ts';
 import { BucketError, EndedError, LocalReadError, unlessStoreError } from '../errors.ts';
 import { type Base, descriptorOf } from '../format/contents.ts';
 import { isDeleted, type Ledger } from '../ledger.ts';
-import { LogReadError } from '../local/log-reader.ts';
 import type { BucketLimits, BucketPorts } from '../ports.ts';
 import { RETRY_BRIEFLY, RETRY_FOREVER, Requests, type Traffic } from '../requests.ts';
 import { deletePermissionOf, StoreError } from '../store.ts';
@@ -404,7 +403,7 @@ export class BucketCompactor {
       return;
     }
     // A log that has been removed since the capture says nothing about the disk.
-    if (error instanceof LogReadError && !tracker.logs.has(error.uid)) return;
+    if (tracker.isAboutRemovedLog(error)) return;
     if (error instanceof LocalReadError && ++this.#readFailures !== FAILURES_BEFORE_WARNING) return;
     logEvent('warn', 'base not written', {
       reason: error.message,

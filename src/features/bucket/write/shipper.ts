@@ -23,8 +23,8 @@ import type { Hold, ConsistentCut, Tracker } from './tracker.ts';
 const PACKS_IN_A_ROW_MAX = 50;
 const GAP_MS_MAX = 2_000;
 /**
- * The number of read failures since the last upload that indicates damage. A read of a file that was trimmed does
- * not count, because no file is held while the bucket's requests fail.
+ * The number of read failures since the last upload that indicates damage. A read of a file that was trimmed, or
+ * removed with its log, does not count, because no file is held while the bucket's requests fail.
  */
 const READ_FAILURES_BEFORE_WARNING = 4;
 /** The retries take a few seconds, because an undelete also makes a deleted log unreadable for a moment. */
@@ -57,10 +57,10 @@ export class Shipper {
   #pausedUntilMs = -Infinity;
   #packsInARow = 0;
   #readFailures = 0;
-  /** The read failures that no trim explains. */
+  /** The read failures that no trim or removal explains. */
   #suspectFailures = 0;
   #trashFailures = 0;
-  #wasReadTrimmed = false;
+  #wasReadExcused = false;
   #isHurried = false;
   /** The next round must end with a pack above this number, even an empty one. */
   #forcedAfterPack = -1;
@@ -141,7 +141,7 @@ export class Shipper {
       if (hasWritten) this.#pace(startedMs);
       else if (cut.waiters !== null) await writer.probe();
     } catch (error) {
-      this.#wasReadTrimmed = isExplainedByTrim(cut, error);
+      this.#wasReadExcused = isExplainedByTrim(cut, error) || tracker.isAboutRemovedLog(error);
       base?.giveUp();
       tracker.giveBack(cut);
       throw error;
@@ -180,9 +180,9 @@ export class Shipper {
   }
 
   /**
-   * Chooses the logs to protect from trimming during the upload: those uploaded from their start, or all of
-   * them after a read failure. Other logs may be trimmed while their entries are sent, and then start over in
-   * the next cut. Always holding every log would fill the disk if the link is slower than the producers.
+   * Chooses the logs to protect from trimming and removal during the upload: those uploaded from their start, or
+   * all of them after a read failure. Other logs may be trimmed while their entries are sent, and then start over
+   * in the next cut. Always holding every log would fill the disk if the link is slower than the producers.
    */
   #holdFor({ logs }: ConsistentCut): Hold {
     const { ledger } = this.#parts.writer;
@@ -229,7 +229,7 @@ export class Shipper {
     this.#readFailures++;
     if (tracker.isAboutTrash(error)) {
       if (++this.#trashFailures >= TRASH_READ_FAILURES_MAX) return tracker.dropFromTrash(error);
-    } else if (!this.#wasReadTrimmed && ++this.#suspectFailures === READ_FAILURES_BEFORE_WARNING) {
+    } else if (!this.#wasReadExcused && ++this.#suspectFailures === READ_FAILURES_BEFORE_WARNING) {
       this.readError = error.message;
       this.#parts.ports.logEvent('error', 'logs cannot be shipped', {
         reason: error.message,

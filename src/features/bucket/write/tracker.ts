@@ -49,7 +49,7 @@ interface Waiters {
   readonly reject: (error: ProtocolError) => void;
 }
 
-/** Protects log files from trimming. Maps each uid to the first entry whose file is still needed. */
+/** Protects log files from trimming and from the trash's expiry. Maps each uid to the first entry that is needed. */
 export type Hold = Map<string, number>;
 
 export class Tracker implements Offsite {
@@ -211,6 +211,11 @@ export class Tracker implements Offsite {
   /** Whether the error comes from the files of a log in the trash. */
   isAboutTrash(error: unknown): error is LogReadError {
     return error instanceof LogReadError && this.#isInTrash(error.uid);
+  }
+
+  /** Whether the error comes from the files of a log that can no longer be undeleted. No later cut has that log. */
+  isAboutRemovedLog(error: unknown): boolean {
+    return error instanceof LogReadError && !this.logs.has(error.uid);
   }
 
   /** Removes an unreadable deleted log from the bucket, so that it does not hold up the other logs. */
