@@ -132,11 +132,11 @@ test('an uncaught error is a dozen lines, and shows the line of the application'
   const folder = application('commonjs');
   writeFileSync(join(folder, 'app.js'), `const { connect } = require(${JSON.stringify(BUILT)});
 (async () => {
-  await connect({ address: 'unix:${join(folder, 'nobody')}', connectTimeoutMs: 20 });
+  await connect({ address: 'unix:${join(folder, 'nobody')}', connectTimeoutMs: 2000 });
 })();
 // As on a busy host, the deadline and a later timer are due together.
-setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60), 10);
-setTimeout(() => {}, 30);`);
+setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000), 1500);
+setTimeout(() => {}, 2300);`);
   const { code, stderr } = node(folder, 'app.js');
   assert.is(code, 1);
   assert.match(stderr, /app\.js:3\n {2}await connect/);
